@@ -67,6 +67,9 @@ public sealed class RocksOrderedStore : IOrderedStore
     /// </summary>
     public RocksCompression Compression { get; }
 
+    /// <summary>Called when the store has been disposed.</summary>
+    public Action? Closed { get; set; }
+
     public StoreSizes Sizes =>
         new(
             _database.Property("rocksdb.total-sst-files-size\0"u8)
@@ -93,6 +96,7 @@ public sealed class RocksOrderedStore : IOrderedStore
     public static RocksOrderedStore Open(string directory, RocksStoreOptions options)
     {
         options.Validate();
+        directory = options.Pins.Resolve(directory);
         StoreDirectory.Prepare(directory);
         try
         {
@@ -206,7 +210,13 @@ public sealed class RocksOrderedStore : IOrderedStore
         }
 
         _options.Merged?.Invoke(
-            new StoreMerge(_directory, before, after, Stopwatch.GetElapsedTime(started), failed?.Message)
+            new StoreMerge(
+                PinnedDirectories.WithNames(_directory),
+                before,
+                after,
+                Stopwatch.GetElapsedTime(started),
+                failed?.Message
+            )
         );
         if (failed is not null)
             ExceptionDispatchInfo.Throw(failed);
@@ -216,7 +226,7 @@ public sealed class RocksOrderedStore : IOrderedStore
     {
         try
         {
-            _database.Checkpoint(directory);
+            _database.Checkpoint(_options.Pins.Resolve(directory));
         }
         catch (StorageException refused) when (ErrorString.IsOfHardLink(refused))
         {
@@ -238,6 +248,7 @@ public sealed class RocksOrderedStore : IOrderedStore
         _cachedRead.Dispose();
         _batches.Dispose();
         _flushOptions.Dispose();
+        Closed?.Invoke();
     }
 
     private void CopyRecords(string directory)
@@ -371,6 +382,7 @@ public sealed class RocksOrderedStoreProvider : IOrderedStoreProvider
 
     public void Destroy(string directory)
     {
+        directory = _options.Pins.Resolve(directory);
         // Let RocksDB destroy the store first: it takes the store's lock, so a store that is still open is refused and
         // stays intact.
         using (var options = OpenOptions.Create(_options, RocksCompression.None))

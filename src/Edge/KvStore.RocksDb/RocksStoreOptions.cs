@@ -119,6 +119,9 @@ public sealed record RocksStoreOptions
     /// </summary>
     public long LogReserveBytes { get; init; } = 3 * (64L << 20);
 
+    /// <summary>Resolves the paths of stores and of their copies. By default, no directory is pinned.</summary>
+    public PinnedDirectories Pins { get; init; } = new();
+
     /// <summary>Tests replace this function to simulate a full disk.</summary>
     public Func<string, long> FreeBytes { get; init; } =
         static directory => new OsFileSystem().SpaceOf(directory).FreeBytes;

@@ -31,6 +31,22 @@ public sealed class SpaceReleaseTests : IDisposable
     }
 
     [Fact]
+    public void FilesOfADeletedDirectory_StayReadable()
+    {
+        using var table = Make("db/1.sst", 20 * Megabyte);
+        var directory = _folder.Combine("db");
+        var pins = new PinnedDirectories();
+        pins.Pin(directory);
+        using var release = new SpaceRelease([pins.Resolve(directory)], filesMax: 10);
+        release.Poll();
+        Directory.Delete(directory, recursive: true);
+        release.Poll();
+
+        release.Step().Should().BeTrue();
+        RandomAccess.GetLength(table).Should().Be(20 * Megabyte);
+    }
+
+    [Fact]
     public void FileWithAnotherName_IsNotTouched()
     {
         using var release = new SpaceRelease([_folder.Path], filesMax: 10);

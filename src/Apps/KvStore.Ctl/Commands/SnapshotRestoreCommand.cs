@@ -71,6 +71,26 @@ internal static class SnapshotRestoreCommand
         SnapshotRestore.RemoveUnfinished(files, options);
     }
 
+    /// <summary>
+    /// Gives what root has restored into another user's empty directory to that user. A failure only warns, because the
+    /// data is complete, and root may lack the right to change owners in a container.
+    /// </summary>
+    public static void GiveToOwner(Invocation call, NodeOptions restored)
+    {
+        try
+        {
+            var owner = FileOwner.ForNewFilesIn(restored.DataDirectory);
+            owner?.GiveAllUnlessOwned(restored.MemberDirectory);
+            owner?.GiveAllUnlessOwned(restored.WalDirectory);
+        }
+        catch (StorageException refused)
+        {
+            call.Errors.Write(
+                GoText.Of($"warning: {refused.Message}; give the data to the member's user (chown -R)\n")
+            );
+        }
+    }
+
     private static async Task CreateAsync(Invocation call, RestoreTarget target, BootstrapPlan plan, long bump)
     {
         var options = target.EmptyDirectories();
@@ -92,6 +112,7 @@ internal static class SnapshotRestoreCommand
                     bump
                 );
             });
+            GiveToOwner(call, options);
             call.Errors.Write(
                 $"restored snapshot {call.Arguments[0]} at revision {revision} to {target.DataDirectory}: member {plan.Self} of cluster {plan.Cluster}\n"
             );

@@ -2,7 +2,6 @@ using System.Diagnostics;
 using KvStore.Node;
 using KvStore.Platform;
 using KvStore.Platform.Linux;
-using KvStore.RocksDb;
 
 namespace KvStore.Ctl;
 
@@ -34,8 +33,8 @@ internal static class DataDirectory
         Func<IFileSystem, IOrderedStoreProvider, NodeOptions, T> act
     )
     {
-        var files = new OsFileSystem();
         var given = Options(call.Line);
+        var files = new OsFileSystem { Owner = FileOwner.ForNewFilesIn(given.StoreDirectory) };
         var options = TakeoverFiles.IsTakenOver(files, given) ? TakeoverFiles.Converted(given) : given;
         var limit = call.Line.GetValue(Timeout);
         var started = Stopwatch.GetTimestamp();
@@ -43,7 +42,7 @@ internal static class DataDirectory
         {
             try
             {
-                return act(files, new RocksOrderedStoreProvider(new RocksStoreOptions()), options);
+                return act(files, new OfflineStores(files), options);
             }
             catch (StorageException refused)
                 when (refused.Failure == StorageFailure.Locked

@@ -32,12 +32,9 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
 
     public ChangeFeed Feed { get; } = new(settings.Options(memory), queue, static () => DateTime.UtcNow);
 
-    public static MemberArchive? Of(ServerOptions options, ILogger logger)
+    public static MemberArchive? Of(ServerOptions options, PinnedFileSystem files, ILogger logger)
     {
-        var queue = QueueDirectory.Of(
-            new OsFileSystem(waitsForDisk: !options.UnsafeNoSync),
-            NodeSetup.AsGiven(options)
-        );
+        var queue = QueueDirectory.Of(files, NodeSetup.AsGiven(options));
         return options.Archive is { } archive ? new MemberArchive(archive, options.Memory, queue, logger) : null;
     }
 
@@ -45,9 +42,9 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
     /// Deletes the on-disk queue of changes awaiting upload, for a member that now runs without an archive: no later
     /// change would follow on from the queued ones. The member must hold its directory locks.
     /// </summary>
-    public static void RemoveQueue(ServerOptions options, ILogger logger)
+    public static void RemoveQueue(ServerOptions options, PinnedFileSystem files, ILogger logger)
     {
-        var queue = QueueDirectory.Of(new OsFileSystem(), NodeSetup.AsGiven(options));
+        var queue = QueueDirectory.Of(files, NodeSetup.AsGiven(options));
         queue.Files.DeleteDirectory(queue.Path);
         foreach (var path in queue.InheritedPaths())
             logger.Warn(

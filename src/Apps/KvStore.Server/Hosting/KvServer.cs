@@ -122,6 +122,9 @@ internal sealed class KvServer : IAsyncDisposable
         Logger.Info("closed etcd server", ("name", Options.Name), ("data-dir", Options.DataDirectory));
     }
 
+    /// <inheritdoc cref="NodeSetup.ReplaceStore"/>
+    public void ReplaceStore(StoreRepair repair) => NodeSetup.ReplaceStore(_parts, repair);
+
     private async Task StartAsync(bool wasRepaired, CancellationToken stop)
     {
         PrepareHost();
@@ -168,7 +171,7 @@ internal sealed class KvServer : IAsyncDisposable
             Logger.Warn(
                 $"--memory-mlock: cannot lock the memory: {refusal}; raise the limit of locked memory (ulimit -l, or LimitMEMLOCK in systemd)"
             );
-        _takeover = Takeover.Begin(Options, Logger);
+        _takeover = Takeover.Begin(Options, _parts.Files, Logger);
         foreach (var (flag, urls) in ListenersOf(Options))
             _parts.Sockets.Bind(flag, urls);
         _tracing = Tracing.Start(Options.Tracing);
@@ -181,7 +184,7 @@ internal sealed class KvServer : IAsyncDisposable
         if (Options.Audit is { } audit)
             _audit = new AuditLog(audit, Options.Name, Options.Memory, Logger);
         metrics.Audit = _audit;
-        _archive = MemberArchive.Of(Options, Logger);
+        _archive = MemberArchive.Of(Options, _parts.Files, Logger);
         metrics.Archive = _archive;
     }
 
@@ -209,7 +212,7 @@ internal sealed class KvServer : IAsyncDisposable
             OnReadFailed = OnReadFailed,
         };
         _node = await NodeSetup.StartAsync(_parts, dependencies, stop);
-        _spaceRelease = SpaceRelease.Start(NodeSetup.FileDirectories(Options), _parts.Descriptors.HeldFiles);
+        _spaceRelease = SpaceRelease.Start(NodeSetup.FileDirectories(_parts), _parts.Descriptors.HeldFiles);
         Logger.Info(
             "opened the member",
             ("member-id", _node.Status.Self.ToString()),
@@ -248,11 +251,11 @@ internal sealed class KvServer : IAsyncDisposable
     /// <summary>Connects the node to the archive, peer transport and services. Nothing listens yet.</summary>
     private RunningMember BuildAround(KvNode node, LatePeerNetwork lateNetwork)
     {
-        var gate = NodeSetup.OpenGate(Options, node, _takeover, Logger);
+        var gate = NodeSetup.OpenGate(_parts, node, _takeover, Logger);
         _peers = new PeerEndpoint(_parts, node, gate, _stopping.Token);
         var network = _peers.Network;
         if (_archive is null)
-            MemberArchive.RemoveQueue(Options, Logger);
+            MemberArchive.RemoveQueue(Options, _parts.Files, Logger);
         else
             _archive.Start(node, network, Options.DataDirectory);
         ArchiveQuestions.Handle(network, _archive is null ? null : _archive.Answer);
@@ -262,7 +265,7 @@ internal sealed class KvServer : IAsyncDisposable
         var api = _parts.Api with { Audit = _audit?.Trail, ArchiveStatus = _archive is null ? null : _archive.Status };
         var ids = new RequestIds(node.Status.Self, Entropy.NextSeed());
         _services = new EtcdServices(node, _parts.Calls, ids, new ServerPeerCalls(network), api, _parts.Auth.Security);
-        NonVoterSetup.Attach(_services.NonVoter, Options, Logger);
+        NonVoterSetup.Attach(_services.NonVoter, Options, _parts.Pins, Logger);
         ServerPeerCalls.Handle(network, _services.PeerCalls);
         new ReportInquiry(node, gate, _services.Calls, Options.ElectionTimeout).Handle(network);
         new ReplacementCall(node, _services.Calls, Options, Logger).Handle(network);

@@ -152,7 +152,7 @@ internal static class MemberProcess
                 var differing = server;
                 server = null;
                 await differing.DisposeAsync();
-                NodeSetup.ReplaceStore(options, await differing.Repair, logger);
+                differing.ReplaceStore(await differing.Repair);
                 server = await KvServer.StartAsync(options, logger, ending, wasRepaired: true, stop.Asked);
             }
 

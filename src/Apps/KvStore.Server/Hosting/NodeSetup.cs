@@ -20,9 +20,14 @@ internal static class NodeSetup
         var logger = parts.Logger;
         var metrics = parts.Metrics;
         var takeover = given.Takeover;
+        var measuredFiles = new OsFileSystem(
+            metrics.OnSynced,
+            waitsForDisk: !options.UnsafeNoSync,
+            metrics.OnFileWritten
+        );
         var platform = new NodePlatform
         {
-            Files = new OsFileSystem(metrics.OnSynced, waitsForDisk: !options.UnsafeNoSync, metrics.OnFileWritten),
+            Files = new PinnedFileSystem(measuredFiles, parts.Pins),
             Stores = new RocksOrderedStoreProvider(
                 parts.Store with
                 {
@@ -42,8 +47,7 @@ internal static class NodeSetup
             OnApplied = given.Audit is null ? null : given.Audit.OnApplied,
             Changes = given.ArchiveFeed,
             BeforePromise = takeover is null ? null : takeover.Take,
-            BeforeAdopt = () =>
-                TakeoverFiles.MarkCopied(new OsFileSystem(waitsForDisk: !options.UnsafeNoSync), AsGiven(options)),
+            BeforeAdopt = () => TakeoverFiles.MarkCopied(parts.Files, AsGiven(options)),
             Now = () => parts.Clock.Now,
             Seed = Entropy.NextSeed(),
         };
@@ -59,6 +63,7 @@ internal static class NodeSetup
         var plan = hasLog
             ? Bootstrap.PlanWithLog(options)
             : await Bootstrap.PlanAsync(parts, () => MemberData.HasLog(platform.Files, node), stop);
+        DataDirectories.Pin(parts);
         try
         {
             return KvNode.Start(platform, node, plan);
@@ -72,42 +77,37 @@ internal static class NodeSetup
         }
     }
 
-    /// <summary>
-    /// Creates the <see cref="HistoryGate"/>, which decides which peers may connect. Its identity file gets its own
-    /// file system object, so that the file's syncs do not count in the write-ahead log's metrics.
-    /// </summary>
-    public static HistoryGate OpenGate(ServerOptions options, KvNode node, Takeover? takeover, ILogger logger)
+    /// <summary>Creates the <see cref="HistoryGate"/>, which decides which peers may connect.</summary>
+    public static HistoryGate OpenGate(ServerParts parts, KvNode node, Takeover? takeover, ILogger logger)
     {
-        var file = new IdentityFile(new OsFileSystem(waitsForDisk: !options.UnsafeNoSync), DirectoriesInUse(options));
+        var options = parts.Options;
+        var file = new IdentityFile(parts.Files, DirectoriesInUse(parts));
         var opened = node.Opened with { MembersOfEtcd = takeover?.MembersWithData ?? [] };
         var gate = new HistoryGate(file, opened, node, options.ElectionTimeout, new Prng(Entropy.NextSeed()), logger);
         // Mark --force-new-cluster as used only now, when the new cluster's history is on disk.
         if (options.Maintenance.ForcesNewCluster)
-            MarkOf(options).Spend();
+            new ForceMarker(parts.Files, AsGiven(options)).Spend();
         return gate;
     }
 
     /// <summary>
     /// Replaces this member's store with the one fetched from another member. Call this while the member is stopped.
     /// </summary>
-    public static void ReplaceStore(ServerOptions options, StoreRepair repair, ILogger logger)
+    public static void ReplaceStore(ServerParts parts, StoreRepair repair)
     {
-        var files = new OsFileSystem(waitsForDisk: !options.UnsafeNoSync);
-        if (
-            repair.Finish(files, new RocksOrderedStoreProvider(new RocksStoreOptions()), DirectoriesInUse(options)) is
-            { } old
-        )
-            logger.Warn(
+        var stores = new RocksOrderedStoreProvider(new RocksStoreOptions { Pins = parts.Pins });
+        if (repair.Finish(parts.Files, stores, DirectoriesInUse(parts)) is { } old)
+            parts.Logger.Warn(
                 "replaced this member's store with that of a majority; delete the old one when you no longer need it",
                 ("old-store", old)
             );
     }
 
     /// <summary>The directories of the log's segments, which are larger, and of the store's tables.</summary>
-    public static IReadOnlyList<string> FileDirectories(ServerOptions options)
+    public static IReadOnlyList<string> FileDirectories(ServerParts parts)
     {
-        var node = DirectoriesInUse(options);
-        return [node.WalDirectory, node.StoreDirectory];
+        var node = DirectoriesInUse(parts);
+        return [parts.Pins.Resolve(node.WalDirectory), parts.Pins.Resolve(node.StoreDirectory)];
     }
 
     /// <summary>
@@ -153,8 +153,8 @@ internal static class NodeSetup
         return !isSpent;
     }
 
-    private static NodeOptions DirectoriesInUse(ServerOptions options) =>
-        TakeoverFiles.InUse(new OsFileSystem(), AsGiven(options));
+    private static NodeOptions DirectoriesInUse(ServerParts parts) =>
+        TakeoverFiles.InUse(parts.Files, AsGiven(parts.Options));
 
     /// <summary>Logs a defragmentation with etcd's messages.</summary>
     private static void LogMerge(ILogger logger, StoreMerge merge)
@@ -179,7 +179,7 @@ internal static class NodeSetup
     private static NodeOptions Options(ServerParts parts)
     {
         var options = parts.Options;
-        var node = options.Memory.Limit(DirectoriesInUse(options), parts.Memory.Entries);
+        var node = options.Memory.Limit(DirectoriesInUse(parts), parts.Memory.Entries);
         return node with
         {
             Name = options.Name,

@@ -10,9 +10,9 @@ namespace KvStore.Server;
 /// </summary>
 internal static class NonVoterSetup
 {
-    public static void Attach(NonVoterGuard guard, ServerOptions options, ILogger logger)
+    public static void Attach(NonVoterGuard guard, ServerOptions options, PinnedDirectories pins, ILogger logger)
     {
-        var mark = NodeSetup.AsGiven(options).DiffersMarker;
+        var mark = pins.Resolve(NodeSetup.AsGiven(options).DiffersMarker);
         guard.HasOtherData = File.Exists(mark);
         if (guard.HasOtherData && options.Maintenance.ForcesNewCluster)
             logger.Warn(
@@ -41,7 +41,7 @@ internal static class NonVoterSetup
                 logger.Fail(null, "this member has no vote and stops serving, because " + suspension.Reason);
         };
         // The caller is the thread that sends the ticks, which must not wait for the disk.
-        var replicaMarker = NodeSetup.AsGiven(options).ReadReplicaMarker;
+        var replicaMarker = pins.Resolve(NodeSetup.AsGiven(options).ReadReplicaMarker);
         var recording = Task.CompletedTask;
         guard.OnRole = isReadReplica =>
             recording = recording.ContinueWith(

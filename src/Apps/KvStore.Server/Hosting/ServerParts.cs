@@ -13,6 +13,7 @@ internal sealed class ServerParts
     {
         Options = options;
         Logger = logger;
+        Files = new PinnedFileSystem(new OsFileSystem(waitsForDisk: !options.UnsafeNoSync), Pins);
         Sockets = new ListenSockets(options.SharesPorts, new AnyAddress(options.ListensOnIpv4Only, logger));
         Descriptors = DescriptorBudget.Of(options.Memory, logger);
         Probes = new StartProbes(options, Sockets, Descriptors, logger);
@@ -38,6 +39,12 @@ internal sealed class ServerParts
 
     public MonotonicClock Clock { get; } = new(TimeProvider.System);
 
+    /// <summary>The member's directories. They are pinned just before the node opens its data.</summary>
+    public PinnedDirectories Pins { get; } = new();
+
+    /// <summary>For the member's files other than its log. These syncs do not count in the log's metrics.</summary>
+    public PinnedFileSystem Files { get; }
+
     public ListenSockets Sockets { get; }
 
     public DescriptorBudget Descriptors { get; }
@@ -56,7 +63,12 @@ internal sealed class ServerParts
 
     public AuthSetup Auth { get; }
 
-    public RocksStoreOptions Store => Options.Memory.Store(Memory.Cache) with { OpenFilesMax = Descriptors.StoreFiles };
+    public RocksStoreOptions Store =>
+        Options.Memory.Store(Memory.Cache) with
+        {
+            OpenFilesMax = Descriptors.StoreFiles,
+            Pins = Pins,
+        };
 
     private static ApiOptions ApiOptionsOf(ServerOptions options, LoadRefusals refusals, ILogger logger) =>
         new()

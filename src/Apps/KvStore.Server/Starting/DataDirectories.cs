@@ -27,6 +27,21 @@ internal static class DataDirectories
             FileNames.Sync(Path.TrimEndingDirectorySeparator(path));
     }
 
+    /// <summary>
+    /// Binds the member to the directories that now have its paths. Each level is pinned, because an operator may move
+    /// any of them aside, and restore a backup in its place.
+    /// </summary>
+    public static void Pin(ServerParts parts)
+    {
+        var given = NodeSetup.AsGiven(parts.Options);
+        string[] directories = [given.DataDirectory, given.MemberDirectory, given.WalDirectory, given.StoreDirectory];
+        foreach (var directory in directories)
+        {
+            new OsFileSystem().CreateDirectory(directory);
+            parts.Pins.Pin(directory);
+        }
+    }
+
     private static void Prepare(string flag, string path, ILogger logger)
     {
         var access = OsFileSystem.PrepareDataDirectory(path);

@@ -22,7 +22,7 @@ internal sealed class Takeover : IDisposable
     private static readonly TimeSpan _removalInterval = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
-    private readonly OsFileSystem _files;
+    private readonly PinnedFileSystem _files;
     private readonly NodeOptions _etcd;
     private readonly EtcdDirectory _directory;
     private readonly ILogger _logger;
@@ -30,7 +30,7 @@ internal sealed class Takeover : IDisposable
     private volatile bool _isTaken;
 
     private Takeover(
-        OsFileSystem files,
+        PinnedFileSystem files,
         NodeOptions etcd,
         IDisposable locks,
         EtcdDirectory directory,
@@ -47,9 +47,8 @@ internal sealed class Takeover : IDisposable
     /// permissions.
     /// </summary>
     /// <exception cref="StorageException">The directory cannot be used. The message has the remedy.</exception>
-    public static Takeover? Begin(ServerOptions options, ILogger logger)
+    public static Takeover? Begin(ServerOptions options, PinnedFileSystem files, ILogger logger)
     {
-        var files = new OsFileSystem(waitsForDisk: !options.UnsafeNoSync);
         var etcd = NodeSetup.AsGiven(options);
         var owner = TakeoverFiles.Find(files, etcd);
         if (owner == DirectoryOwner.TakenOver)
@@ -133,7 +132,7 @@ internal sealed class Takeover : IDisposable
 
     public void Dispose() => Interlocked.Exchange(ref _locks, null)?.Dispose();
 
-    private static void Take(OsFileSystem files, NodeOptions etcd, ILogger logger)
+    private static void Take(PinnedFileSystem files, NodeOptions etcd, ILogger logger)
     {
         var hadDatabase = !EtcdRemains.HasNote(files, etcd);
         TakeoverFiles.Take(files, etcd);

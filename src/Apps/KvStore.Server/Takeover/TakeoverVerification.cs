@@ -1,5 +1,4 @@
 using KvStore.Node;
-using KvStore.Platform.Linux;
 
 namespace KvStore.Server;
 
@@ -14,10 +13,10 @@ internal sealed class TakeoverVerification
     {
         _parts = parts;
         var services = member.Services;
-        services.Comparison.Answers.IsCopy = () => TakeoverFiles.IsCopy(new OsFileSystem(), Directories);
+        services.Comparison.Answers.IsCopy = () => TakeoverFiles.IsCopy(parts.Files, Directories);
         _comparison = new TakeoverComparison(member.Node, services.Comparison, member.Peers.Network, parts.Logger);
         _comparison.AnswerPeers();
-        IsDue = TakeoverFiles.IsUncompared(new OsFileSystem(), Directories);
+        IsDue = TakeoverFiles.IsUncompared(parts.Files, Directories);
     }
 
     /// <summary>
@@ -44,7 +43,7 @@ internal sealed class TakeoverVerification
             stopping.ThrowIfCancellationRequested();
             var (isHealthy, repair) = await _comparison.RunAsync(wasRepaired, stopping);
             if (isHealthy)
-                TakeoverFiles.MarkCompared(new OsFileSystem(waitsForDisk: !_parts.Options.UnsafeNoSync), Directories);
+                TakeoverFiles.MarkCompared(_parts.Files, Directories);
             Takeover.RecommendFinish(_parts.Options, _parts.Logger);
             if (repair is not null)
                 onRepair(repair);

@@ -14,12 +14,30 @@ public readonly record struct FileOwner(uint User, uint Group)
             ? new FileOwner(user, group)
             : throw StorageErrors.OfLastCall("stat", path);
 
+    /// <summary>
+    /// The owner who must get what this process creates in a directory. Null unless root works in an existing directory
+    /// of another user.
+    /// </summary>
+    public static FileOwner? ForNewFilesIn(string directory)
+    {
+        if (!OperatingSystem.IsLinux() || !Environment.IsPrivilegedProcess || !Directory.Exists(directory))
+            return null;
+        return Of(directory) is { User: not 0 } owner ? owner : null;
+    }
+
     /// <summary>Changes the owner of a path to this one. Does not follow a symbolic link.</summary>
     /// <exception cref="StorageException">This process may not do that.</exception>
     public void Give(string path)
     {
         if (Libc.ChangeOwner(path, User, Group) != 0)
             throw StorageErrors.OfLastCall("chown", path);
+    }
+
+    /// <summary>Like <see cref="GiveAll"/>, but accepts a mount that has assigned this owner, as CIFS does.</summary>
+    public void GiveAllUnlessOwned(string directory)
+    {
+        if (Of(directory).User != User)
+            GiveAll(directory);
     }
 
     /// <summary>Durably changes the owner of a directory that only root can enter, and of all its contents.</summary>

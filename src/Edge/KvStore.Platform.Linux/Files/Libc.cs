@@ -173,6 +173,9 @@ internal static class Libc
     [DllImport("libc", EntryPoint = "lchown", SetLastError = true)]
     public static extern int ChangeOwner([MarshalAs(UnmanagedType.LPUTF8Str)] string path, uint user, uint group);
 
+    [DllImport("libc", EntryPoint = "fchown", SetLastError = true)]
+    public static extern int ChangeOwner(SafeFileHandle file, uint user, uint group);
+
     [DllImport("libc", EntryPoint = "access")]
     public static extern int Access([MarshalAs(UnmanagedType.LPUTF8Str)] string path, int rights);
 

@@ -103,7 +103,7 @@ internal sealed class OsFile : IFile
         if (_syncFailed)
             throw new StorageException(
                 StorageFailure.Io,
-                $"sync {_path}: an earlier sync failed; the kernel no longer knows what is on disk"
+                $"sync {PinnedDirectories.WithNames(_path)}: an earlier sync failed; the kernel no longer knows what is on disk"
             );
         if (!_waitsForDisk)
             return;

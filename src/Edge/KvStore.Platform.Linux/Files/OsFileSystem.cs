@@ -36,6 +36,9 @@ public sealed class OsFileSystem : IFileSystem
         _waitsForDisk = waitsForDisk;
     }
 
+    /// <summary>If set, this owner gets each new file. Only root can give files away.</summary>
+    public FileOwner? Owner { get; init; }
+
     /// <summary>
     /// Restricts a new or existing data directory to its owner (0700, CVE-2020-15113), unless this user cannot change
     /// its mode: Kubernetes gives a volume to root, and lets the pod's group write to it.
@@ -127,6 +130,8 @@ public sealed class OsFileSystem : IFileSystem
     public IDisposable Lock(string path)
     {
         const int OwnerReadWrite = 0x180;
+        if (Owner is not null && !Exists(path))
+            OpenFile(path, FileMode.CreateNew).Dispose();
         var descriptor = Libc.Open(path, Libc.OpenReadWrite | Libc.OpenCreate | Libc.OpenCloseOnExec, OwnerReadWrite);
         if (descriptor < 0)
             throw StorageErrors.OfLastCall("open lock file", path);
@@ -135,7 +140,7 @@ public sealed class OsFileSystem : IFileSystem
             return new HeldLock(handle);
         var refusal =
             Marshal.GetLastPInvokeError() == Libc.ErrorTryAgain
-                ? new StorageException(StorageFailure.Locked, $"another process holds the lock {path}")
+                ? StorageErrors.Locked(path)
                 : StorageErrors.OfLastCall("lock", path);
         handle.Dispose();
         throw refusal;
@@ -147,7 +152,7 @@ public sealed class OsFileSystem : IFileSystem
         if (Libc.TryLockContents(handle))
             return handle;
         var refusal = Marshal.GetLastPInvokeError() is Libc.ErrorTryAgain or Libc.ErrorAccess
-            ? new StorageException(StorageFailure.Locked, $"another process holds the lock {path}")
+            ? StorageErrors.Locked(path)
             : StorageErrors.OfLastCall("lock", path);
         handle.Dispose();
         throw refusal;
@@ -161,12 +166,18 @@ public sealed class OsFileSystem : IFileSystem
     private OsFile OpenFile(string path, FileMode mode) =>
         Guard("open", path, () => new OsFile(OpenHandle(path, mode), path, _onSync, _onWritten, _waitsForDisk));
 
-    private static SafeFileHandle OpenHandle(string path, FileMode mode)
+    private SafeFileHandle OpenHandle(string path, FileMode mode)
     {
         var handle = File.OpenHandle(path, mode, FileAccess.ReadWrite, FileShare.ReadWrite | FileShare.Delete);
-        if (mode is FileMode.CreateNew)
-            TrySetMode(() => File.SetUnixFileMode(handle, PrivateFile));
-        return handle;
+        if (mode is not FileMode.CreateNew)
+            return handle;
+        TrySetMode(() => File.SetUnixFileMode(handle, PrivateFile));
+        if (Owner is not { } owner || Libc.ChangeOwner(handle, owner.User, owner.Group) == 0)
+            return handle;
+        var refusal = StorageErrors.OfLastCall("chown", path);
+        handle.Dispose();
+        File.Delete(path);
+        throw refusal;
     }
 
     private static bool IsOpen(string directory) => (File.GetUnixFileMode(directory) & Others) != 0;
@@ -223,6 +234,9 @@ public sealed class OsFileSystem : IFileSystem
 
 internal static class StorageErrors
 {
+    public static StorageException Locked(string path) =>
+        new(StorageFailure.Locked, $"another process holds the lock {PinnedDirectories.WithNames(path)}");
+
     public static StorageException OfLastCall(string act, string path) =>
         OfNumber(Marshal.GetLastPInvokeError(), act, path);
 
@@ -235,7 +249,8 @@ internal static class StorageErrors
             Libc.ErrorInvalid or Libc.ErrorNotSupported => StorageFailure.NotSupported,
             _ => StorageFailure.Io,
         };
-        return new StorageException(failure, $"{act} {path}: {Marshal.GetPInvokeErrorMessage(error)} (errno {error})");
+        var message = $"{act} {path}: {Marshal.GetPInvokeErrorMessage(error)} (errno {error})";
+        return new StorageException(failure, PinnedDirectories.WithNames(message));
     }
 
     /// <summary>Translates a .NET exception; null unless it is a disk error.</summary>
@@ -254,7 +269,7 @@ internal static class StorageErrors
             _ => null,
         };
         return failure is { } known
-            ? new StorageException(known, $"{act} {path}: {exception.Message}", exception)
+            ? new StorageException(known, PinnedDirectories.WithNames($"{act} {path}: {exception.Message}"), exception)
             : null;
     }
 }

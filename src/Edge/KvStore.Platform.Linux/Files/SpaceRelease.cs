@@ -119,9 +119,17 @@ public sealed class SpaceRelease : IDisposable
     {
         if (!_removed.TryPeek(out var file))
             return false;
-        if (!TryShorten(file))
+        // The files of a directory that was deleted by mistake are still in use, and may be the last copy of the keys.
+        if (_directories.Any(IsDeleted) || !TryShorten(file))
             _removed.Dequeue().Dispose();
         return true;
+    }
+
+    /// <summary>A pinned directory can still be opened after its deletion, but has no name left.</summary>
+    private static bool IsDeleted(string directory)
+    {
+        using var handle = TryOpen(directory);
+        return handle is null || Libc.FactsOf(handle)?.Links == 0;
     }
 
     /// <summary>
@@ -177,17 +185,30 @@ public sealed class SpaceRelease : IDisposable
     {
         var grown = DateTime.UtcNow - _growthMax;
         bool IsSettled(KeyValuePair<string, DateTime> directory) =>
-            directory.Value < grown && Directory.GetLastWriteTimeUtc(directory.Key) == directory.Value;
+            directory.Value < grown && ChangeTimeOf(directory.Key) == directory.Value;
         if (_changed.Count > 0 && _changed.All(IsSettled))
             return false;
         _changed.Clear();
         foreach (var directory in _directories.Where(Directory.Exists))
         {
             foreach (var place in Directory.EnumerateDirectories(directory, "*", _everything).Prepend(directory))
-                _changed[place] = Directory.GetLastWriteTimeUtc(place);
+                _changed[place] = ChangeTimeOf(place);
         }
 
         return true;
+    }
+
+    /// <summary>Opens the directory, because the path of a pinned one is a link with a time of its own.</summary>
+    private static DateTime ChangeTimeOf(string directory)
+    {
+        using var handle = TryOpen(directory);
+        return handle is null ? DateTime.MinValue : File.GetLastWriteTimeUtc(handle);
+    }
+
+    private static SafeFileHandle? TryOpen(string directory)
+    {
+        var descriptor = Libc.Open(directory, Libc.OpenReadOnly | Libc.OpenCloseOnExec, 0);
+        return descriptor < 0 ? null : new SafeFileHandle(descriptor, ownsHandle: true);
     }
 
     private void Hold(string directory)

@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.InteropServices;
 using KvStore.Platform;
+using KvStore.Platform.Linux;
 
 namespace KvStore.RocksDb;
 
@@ -35,7 +36,10 @@ internal static class ErrorString
         var text = Marshal.PtrToStringUTF8(error) ?? "";
         RocksDbNative.rocksdb_free(error);
         var failure = Classify(text);
-        throw new StorageException(failure == StorageFailure.NotFound ? notFoundMeans : failure, "rocksdb: " + text);
+        throw new StorageException(
+            failure == StorageFailure.NotFound ? notFoundMeans : failure,
+            "rocksdb: " + PinnedDirectories.WithNames(text)
+        );
     }
 
     /// <summary>

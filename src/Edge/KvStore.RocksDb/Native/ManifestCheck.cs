@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using KvStore.Platform;
+using KvStore.Platform.Linux;
 
 namespace KvStore.RocksDb;
 
@@ -49,7 +50,7 @@ internal static class ManifestCheck
                 if (block[at + TypeAt] > TypeMax)
                     throw new StorageException(
                         StorageFailure.Corrupt,
-                        $"{path} is damaged: invalid record at offset {file.Position - read + at}"
+                        $"{PinnedDirectories.WithNames(path)} is damaged: invalid record at offset {file.Position - read + at}"
                     );
             }
         }

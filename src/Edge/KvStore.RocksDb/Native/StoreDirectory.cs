@@ -1,4 +1,5 @@
 using KvStore.Platform;
+using KvStore.Platform.Linux;
 
 namespace KvStore.RocksDb;
 
@@ -24,7 +25,7 @@ internal static class StoreDirectory
             if (!File.Exists(current) && Directory.EnumerateFiles(directory, "*.sst").Any())
                 throw new StorageException(
                     StorageFailure.Corrupt,
-                    $"{current} is missing, but its directory contains tables"
+                    $"{PinnedDirectories.WithNames(current)} is missing, but its directory contains tables"
                 );
             // If CURRENT names a missing manifest, leave the error to RocksDB.
             if (
@@ -50,11 +51,15 @@ internal static class StoreDirectory
         }
         catch (UnauthorizedAccessException refused)
         {
-            throw new StorageException(StorageFailure.PermissionDenied, refused.Message, refused);
+            throw new StorageException(
+                StorageFailure.PermissionDenied,
+                PinnedDirectories.WithNames(refused.Message),
+                refused
+            );
         }
         catch (IOException failed)
         {
-            throw new StorageException(StorageFailure.Io, failed.Message, failed);
+            throw new StorageException(StorageFailure.Io, PinnedDirectories.WithNames(failed.Message), failed);
         }
     }
 }

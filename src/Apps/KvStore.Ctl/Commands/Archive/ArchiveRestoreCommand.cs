@@ -178,6 +178,7 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
             if (OsFileSystem.PrepareDataDirectory(options.DataDirectory) == DirectoryAccess.Open)
                 call.Errors.Write(WarningLine.Of(DirectoryWarnings.Open, "data-dir", options.DataDirectory));
             var revision = SnapshotRestore.Run(new OsFileSystem(), Stores(), NoTrace.Instance, Fill, plan, options);
+            SnapshotRestoreCommand.GiveToOwner(call, options);
             return $"{Restored(revision)} to {GoText.Of(options.DataDirectory)}: member {plan.Self} of cluster {plan.Cluster}";
         }
         catch
