@@ -38,6 +38,7 @@ public sealed class ProcedureRunTests
                 "a directory was refused again: Swapped",
                 "a directory was refused again: Cloned",
                 "a directory was refused again: Overtaken",
+                "machines served that were reverted in turn",
                 "a stranger ran at a member's address",
                 "state Auto: Wait",
             ]);
