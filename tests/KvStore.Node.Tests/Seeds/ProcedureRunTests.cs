@@ -48,6 +48,10 @@ public sealed class ProcedureRunTests
         ProcedureRun.RunWithWrongDirectories(3120).Failure.Should().BeNull();
 
     [Fact]
+    public void OlderCopy_WhoseWitnessHasForgotten_WaitsUntilAMajorityHasEachWrite() =>
+        ProcedureRun.RunWithWrongDirectories(1683).Failure.Should().BeNull();
+
+    [Fact]
     public void MemberLeftOutOfARestore_AdmitsNoMemberThatTheRestoredClusterAdds() =>
         ProcedureRun.Run(3997).Failure.Should().BeNull();
 

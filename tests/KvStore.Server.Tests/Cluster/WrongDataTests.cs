@@ -118,8 +118,8 @@ public sealed class WrongDataTests : IDisposable
         await StartAsync(_members);
         await PutAsync(last, "later");
         var end = (await StatusAsync(last)).RaftIndex;
-        var file = new IdentityFile(new OsFileSystem(), new NodeOptions { DataDirectory = DirectoryOf(last) });
-        await Until.TrueAsync(() => file.Read()!.Others.All(other => other.Applied >= end));
+        foreach (var file in _members.Select(IdentityOf))
+            await Until.TrueAsync(() => file.Read()!.Others.All(other => other.Applied >= end));
         foreach (var member in _members[..2])
         {
             await member.KillAsync();
@@ -563,9 +563,12 @@ public sealed class WrongDataTests : IDisposable
     private static async Task UntilLeaderIsStoredAsync(ServerProcess member)
     {
         var term = (await StatusAsync(member)).RaftTerm;
-        var file = new IdentityFile(new OsFileSystem(), new NodeOptions { DataDirectory = DirectoryOf(member) });
+        var file = IdentityOf(member);
         await Until.TrueAsync(() => file.Read()!.Lineage is [.., { LeaderRun: not 0 } last] && last.Term >= term);
     }
+
+    private static IdentityFile IdentityOf(ServerProcess member) =>
+        new(new OsFileSystem(), new NodeOptions { DataDirectory = DirectoryOf(member) });
 
     private static Task KillAsync(params ServerProcess[] members) =>
         Task.WhenAll(members.Select(member => member.KillAsync()));

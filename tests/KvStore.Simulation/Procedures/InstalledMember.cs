@@ -279,6 +279,11 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
             case StartDecision.Refuse refusal:
                 Exit(refusal.Reason);
                 break;
+            case StartDecision.Start when Wrong is { Kind: WrongKind.RolledBack or WrongKind.Wiped }:
+                _run.Directories!.CheckFallenFence(this);
+                // The member's own directory returns later, and would lack what this directory acknowledges.
+                Kill();
+                break;
             case StartDecision.Start:
                 World.Sometimes($"a fence fell: {Wrong?.Kind}");
                 _fenced = null;
