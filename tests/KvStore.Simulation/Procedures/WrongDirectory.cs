@@ -26,7 +26,4 @@ internal enum WrongKind
 
     /// <summary>The member's own directory, after <see cref="OvertakingCopies"/> have gone on without it.</summary>
     Overtaken,
-
-    /// <summary>A snapshot that is the right directory once all <see cref="RevertedMachines"/> are back.</summary>
-    Reverted,
 }

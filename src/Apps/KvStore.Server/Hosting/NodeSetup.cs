@@ -64,7 +64,17 @@ internal static class NodeSetup
             ? Bootstrap.PlanWithLog(options)
             : await Bootstrap.PlanAsync(parts, () => MemberData.HasLog(platform.Files, node), stop);
         DataDirectories.Pin(parts);
-        return KvNode.Start(platform, node, plan);
+        try
+        {
+            return KvNode.Start(platform, node, plan);
+        }
+        catch (FencedException fenced) when (!fenced.IsRemoved)
+        {
+            var peers = await PeerSurvey.OfInitialCluster(options).AskAllAsync(stop);
+            if (new DirectoryFence(platform.Files, node).JudgeRemoval(peers) is { } removal)
+                throw new FencedException(removal, options.DataDirectory);
+            throw;
+        }
     }
 
     /// <summary>Creates the <see cref="HistoryGate"/>, which decides which peers may connect.</summary>

@@ -11,7 +11,7 @@ namespace KvStore.Server;
 /// </summary>
 internal static class Bootstrap
 {
-    public static readonly TimeSpan ReplayPoll = TimeSpan.FromMilliseconds(2);
+    private static readonly TimeSpan _replayPoll = TimeSpan.FromMilliseconds(2);
 
     /// <summary>A founder keeps its plan, because it may have died before its log had the founding entries.</summary>
     public static BootstrapPlan PlanWithLog(ServerOptions options) =>
@@ -50,7 +50,7 @@ internal static class Bootstrap
             return;
         var flags = new OwnFlags(options.Name, options.AdvertisePeer);
         while (!FenceRules.KnowsOwner(node.Status, flags))
-            await Task.Delay(ReplayPoll, stop);
+            await Task.Delay(_replayPoll, stop);
         var status = node.Status;
         if (!FenceRules.MayBeForeign(status, flags))
             return;

@@ -42,28 +42,11 @@ public sealed class IdentityFile(IFileSystem files, NodeOptions options)
             bytes.Length > SumBytes
             && Crc32C.Of(bytes[..^SumBytes]) == BinaryPrimitives.ReadUInt32LittleEndian(bytes[^SumBytes..])
         )
-            return WithFenceKind(Introduction.Parser.ParseFrom(bytes[..^SumBytes]));
+            return Introduction.Parser.ParseFrom(bytes[..^SumBytes]);
         throw new StorageException(
             StorageFailure.Corrupt,
             $"{Path}: the file is damaged: its checksum does not match; {Remedies.Rejoin}"
         );
-    }
-
-    /// <summary>An older release shows the kind of a fence only by the fields that it sets.</summary>
-    private static Introduction WithFenceKind(Introduction stored)
-    {
-        stored
-            .Fence
-            ?.Kind = stored.Fence switch
-            {
-                { Kind: not FenceKind.Unspecified } => stored.Fence.Kind,
-                { IsRemoved: true } => FenceKind.Removed,
-                { Name: not "" } => FenceKind.OtherOwner,
-                { Witnesses.Count: > 0 } => FenceKind.DataIsGone,
-                { LogEnd: 0 } when stored.IsFounded => FenceKind.BegunAgain,
-                _ => FenceKind.WrongLog,
-            };
-        return stored;
     }
 
     public static byte[] Encode(Introduction known)
