@@ -92,7 +92,7 @@ public sealed class SlowStreamTests
             .ReadAll()
             .Show()
             .Should()
-            .Equal("0@4: a=0@2", "1@4: a=0@2", "0@4: a=1@3", "1@4: a=1@3", "0@4: a=2@4", "1@4: a=2@4");
+            .Equal("0@2: a=0@2", "1@2: a=0@2", "0@3: a=1@3", "1@3: a=1@3", "0@4: a=2@4", "1@4: a=2@4");
     }
 
     // W6: a watcher is told about compacted events. They are never skipped silently.

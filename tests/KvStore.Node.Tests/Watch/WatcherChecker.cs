@@ -136,6 +136,8 @@ internal sealed class WatcherChecker(
                 _received.Count == expected.Count || expected[_received.Count].Revision.Main.Value > last,
                 "a revision was split"
             );
+            // A client may resume after the header's revision (WA-6).
+            Assert.Equal(expected.Count(item => item.Revision.Main.Value <= response.Header.Revision), _received.Count);
             _bookmark = last;
         }
     }

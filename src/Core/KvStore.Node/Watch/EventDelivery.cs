@@ -92,12 +92,14 @@ internal sealed class EventDelivery(WatchIndex index, WatchLaneOptions options)
     /// <summary>
     /// Sends a watcher the events of its range. If the stream's flow-control credit or the memory for encoding runs
     /// out, returns false, and <paramref name="unsent"/> is the first revision that was not sent.
+    /// <paramref name="reachesCurrent"/> is false if the events end before the revision <paramref name="current"/>.
     /// </summary>
     public bool TryDeliver(
         WatchedRange range,
         in Recipient watcher,
         EventSequence events,
-        Revision headerRevision,
+        Revision current,
+        bool reachesCurrent,
         out Revision unsent
     )
     {
@@ -113,6 +115,9 @@ internal sealed class EventDelivery(WatchIndex index, WatchLaneOptions options)
             }
 
             var end = run.EndOfFrame(position, options.FrameBytesMax);
+            // A response that more events may follow has the revision of its last event in its header (WA-6).
+            var isLast = reachesCurrent && end == run.Count && run.CutAt == Revision.Zero;
+            var headerRevision = isLast ? current : run.RevisionAt(end - 1);
             Send(watcher, run, position, end, headerRevision);
             watcher.Stream.Hold(run.Held(_isLive));
             position = end;
@@ -120,7 +125,7 @@ internal sealed class EventDelivery(WatchIndex index, WatchLaneOptions options)
 
         // Delivery is complete if no events were cut off for lack of memory, or if the watcher starts after all of
         // them.
-        if (run.CutAt == Revision.Zero || watcher.Next > headerRevision)
+        if (run.CutAt == Revision.Zero || watcher.Next > current)
             return true;
         unsent = run.CutAt > watcher.Next ? run.CutAt : watcher.Next;
         return false;

@@ -140,7 +140,7 @@ internal sealed class EventRun
 
     public long Bytes(int from, int to) => _offsets[to] - _offsets[from];
 
-    /// <summary>A response with these events. The header revision must be the same in every call.</summary>
+    /// <summary>A response with these events. Calls for the same events must give the same header revision.</summary>
     public WatchContent Content(int from, int to, Revision headerRevision)
     {
         if (_content is null || _contentFrom != from || _content.Events.Length != to - from)

@@ -206,7 +206,8 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, 
 
     private void Advance(WatcherState watcher, EventSequence events, Revision next, Revision upTo)
     {
-        if (!delivery.TryDeliver(watcher.Range, new Recipient(watcher), events, upTo, out var unsent))
+        var reachesCurrent = next > upTo;
+        if (!delivery.TryDeliver(watcher.Range, new Recipient(watcher), events, upTo, reachesCurrent, out var unsent))
             next = unsent;
         if (next == watcher.Next)
             return;

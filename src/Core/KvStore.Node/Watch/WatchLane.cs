@@ -19,6 +19,8 @@ namespace KvStore.Node;
 ///   skipped.
 /// WA-5: a stream with unsynced watchers is queued to catch up, or has asked its sink for credit. So it never waits for
 ///   a tick.
+/// WA-6: after a response with events, its watcher has every event up to the header's revision. Some clients, such as
+///   etcd3 for Node.js, resume after that revision. The fragments of a response count as one response.
 /// </remarks>
 public sealed class WatchLane : ILaneHandler<WatchMessage>
 {
@@ -228,7 +230,7 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
             for (var i = range.Synced.Count - 1; i >= 0; i--)
             {
                 var synced = range.Synced[i];
-                if (!_delivery.TryDeliver(range, synced, sequence, batch.After, out var unsent))
+                if (!_delivery.TryDeliver(range, synced, sequence, batch.After, reachesCurrent: true, out var unsent))
                     _unsynced.Add(synced.Watcher, unsent);
             }
         }
