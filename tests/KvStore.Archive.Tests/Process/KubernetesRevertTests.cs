@@ -24,7 +24,7 @@ public sealed class KubernetesRevertTests
         LocalKubernetes.SkipUnlessAskedFor();
         await using var member = new ArchivingMember { Flags = [] };
         await member.InitializeAsync();
-        using var kubernetes = new LocalKubernetes(member.Folder, member.Server.Endpoint);
+        using var kubernetes = new LocalKubernetes(member);
         await kubernetes.StartAsync();
         using var controllers = kubernetes.Start(
             "kube-controller-manager",

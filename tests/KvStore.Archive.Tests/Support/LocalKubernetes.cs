@@ -3,10 +3,10 @@ using KvStore.Testing;
 namespace KvStore.Archive.Tests;
 
 /// <summary>
-/// Kubernetes' own API server on loopback, which stores its objects at the given endpoints. Its programs run in the
-/// given folder.
+/// Kubernetes' own API server on loopback, which stores its objects in a member. Its programs run in the member's
+/// folder.
 /// </summary>
-internal sealed class LocalKubernetes(TestFolder folder, params string[] endpoints) : IDisposable
+internal sealed class LocalKubernetes(ArchivingMember member) : IDisposable
 {
     private static readonly string _programs = Path.Combine(Checkout.Root, ".cache/kubernetes/bin");
 
@@ -20,11 +20,11 @@ internal sealed class LocalKubernetes(TestFolder folder, params string[] endpoin
 
     public async Task StartAsync(params string[] flags)
     {
-        var port = await WriteConfigurationAsync();
+        var port = await WriteConfigurationAsync(member.Folder);
         _api = Start(
             "kube-apiserver",
             [
-                "--etcd-servers=" + string.Join(',', endpoints.Select(static endpoint => "http://" + endpoint)),
+                "--etcd-servers=http://" + member.Server.Endpoint,
                 "--bind-address=127.0.0.1",
                 "--advertise-address=127.0.0.1",
                 $"--secure-port={port}",
@@ -47,7 +47,7 @@ internal sealed class LocalKubernetes(TestFolder folder, params string[] endpoin
     }
 
     public ChildProcess Start(string program, params string[] words) =>
-        ChildProcess.Start(Path.Combine(_programs, program), words, folder: folder.Path);
+        ChildProcess.Start(Path.Combine(_programs, program), words, folder: member.Folder.Path);
 
     public ChildProcess Kubectl(string words) =>
         Start("kubectl", ["--kubeconfig=kubeconfig", "--cache-dir=cache", .. words.Split(' ')]);
@@ -72,7 +72,7 @@ internal sealed class LocalKubernetes(TestFolder folder, params string[] endpoin
         return new ProcessResult(kubectl.ExitCode, kubectl.Output, kubectl.Errors);
     }
 
-    private async Task<int> WriteConfigurationAsync()
+    private static async Task<int> WriteConfigurationAsync(TestFolder folder)
     {
         await TestCertificates.MakeAsync(folder.Path, "ca");
         await TestCertificates.MakeAsync(folder.Path, "member", "api", "127.0.0.1");

@@ -20,7 +20,7 @@ internal static class SnapshotCommands
                             Flag.Unsigned(
                                 "--above",
                                 "0",
-                                "The highest revision that clients saw; needed if a clock is or was wrong, or if it has 16 digits"
+                                "A revision that the new one must be above, if the clock is or was wrong"
                             ),
                             Flag.Boolean(
                                 "--skip-hash-check",

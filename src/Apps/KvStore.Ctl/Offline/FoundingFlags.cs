@@ -35,11 +35,7 @@ internal static class FoundingFlags
     /// Builds the bootstrap plan from the flags. If this member's peer URL is a host name in one flag and an IP address
     /// in another, waits for DNS.
     /// </summary>
-    public static async Task<BootstrapPlan> PlanAsync(
-        RestoreTarget flags,
-        TimeProvider time,
-        CancellationToken stopping
-    )
+    public static async Task<BootstrapPlan> PlanAsync(RestoreTarget flags, CancellationToken stopping)
     {
         var self = flags["--name"];
         var cluster = MembersIn(flags["--initial-cluster"], self);
@@ -74,7 +70,7 @@ internal static class FoundingFlags
         CheckDistinct(cluster);
         if (!replicas.ContainsKey(self))
             flags.WarnIfReadReplica();
-        var plan = BootstrapPlan.Found(
+        return BootstrapPlan.Found(
             [
                 .. cluster.Select(entry =>
                     (GoText.ToUnicode(entry.Key), (IReadOnlyList<string>)[.. entry.Value.Select(GoText.ToUnicode)])
@@ -84,7 +80,6 @@ internal static class FoundingFlags
             GoText.ToUnicode(self),
             replicas.Keys.Select(GoText.ToUnicode).ToHashSet(StringComparer.Ordinal)
         );
-        return plan with { TermMin = RestoreClock.TermAt(time.GetUtcNow()) };
     }
 
     /// <summary>Reads a list of NAME=URL, in which a name may have several URLs.</summary>

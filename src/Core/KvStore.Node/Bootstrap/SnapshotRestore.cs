@@ -126,8 +126,7 @@ public static class SnapshotRestore
         using (var log = WriteAheadLog.Open(files, unfinished, options.Wal with { Identity = identity }, trace, out _))
         {
             log.MarkSnapshot(index, FoundingLog.Term);
-            var term = Term.Max(FoundingLog.Term, founding.TermMin);
-            log.Append(new HardState(term, MemberId.None, index), []);
+            log.Append(new HardState(FoundingLog.Term, MemberId.None, index), []);
             log.Sync();
         }
 
