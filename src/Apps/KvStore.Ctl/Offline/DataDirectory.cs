@@ -34,8 +34,8 @@ internal static class DataDirectory
     )
     {
         var given = Options(call.Line);
-        var files = new OsFileSystem { Owner = FileOwner.ForNewFilesIn(given.StoreDirectory) };
-        var options = TakeoverFiles.IsTakenOver(files, given) ? TakeoverFiles.Converted(given) : given;
+        var options = TakeoverFiles.IsTakenOver(new OsFileSystem(), given) ? TakeoverFiles.Converted(given) : given;
+        var files = new OsFileSystem { Owner = FileOwner.ForNewFilesIn(options.StoreDirectory) };
         var limit = call.Line.GetValue(Timeout);
         var started = Stopwatch.GetTimestamp();
         while (true)

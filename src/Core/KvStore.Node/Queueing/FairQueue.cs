@@ -63,7 +63,7 @@ public sealed class FairQueue<T>(long memoryBytesMax)
     }
 
     /// <summary>
-    /// While the calls have too much memory, removes a call of the client that has most: the newest of its largest flow.
+    /// While the calls have too much memory, removes the newest call of the largest flow of the largest client.
     /// </summary>
     public bool TryEvict([NotNullWhen(true)] out T? call)
     {
