@@ -21,6 +21,7 @@ public sealed class OverloadedLockTests
         var options = new ApiOptions
         {
             Time = new FakeTimeProvider(),
+            WindowFloorBytes = 0,
             Memory = new() { QueueBytesMax = 1 << 20 },
         };
         var calls = new PendingCalls(options);

@@ -139,7 +139,7 @@ public sealed class FullDiskTests
         var member = cluster.Leader();
         Break(member, failing);
         var copying = member.Call(static (node, id) => node.TryAsk(id, new NodeRequest.CopyStore(new StoreCopy())));
-        cluster.Await(member, copying).Error!.Text.Should().EndWith("broken");
+        cluster.Await(member, copying).Error!.Text.Should().Contain("snapshot: broken; take the snapshot");
         cluster.AwaitOk(member, member.Put("k", "1"));
     }
 
