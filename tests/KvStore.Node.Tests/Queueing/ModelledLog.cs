@@ -10,7 +10,6 @@ namespace KvStore.Node.Tests;
 internal sealed class ModelledLog(int members, long floorBytes = WriteWindow.FloorBytesDefault)
 {
     private static readonly TimeSpan _step = TimeSpan.FromMilliseconds(1);
-    private static readonly TimeSpan _waitMax = TimeSpan.FromSeconds(7) * QueuedWrite.TimeoutShare;
 
     private readonly WriteQueue[] _queues =
     [
@@ -70,14 +69,23 @@ internal sealed class ModelledLog(int members, long floorBytes = WriteWindow.Flo
     }
 
     private static WriteQueue NewQueue(int voters, long floorBytes) =>
-        new(new WriteWindow(floorBytes, bytesMax: 32 << 20) { Voters = voters }, long.MaxValue);
+        new(
+            new WriteWindow(floorBytes, bytesMax: 32 << 20) { Voters = voters },
+            long.MaxValue,
+            ModelledClient.ServerTimeout
+        );
 
     private void Begin(ModelledClient client)
     {
         var id = new RequestId(++_lastId);
         _calls.Add(id, (client, _now));
         var queue = _queues[client.Member];
-        var write = Queued.Write(id.Value, client.Cost, latestTurn: _now + _waitMax, since: _now);
+        var write = Queued.Write(
+            id.Value,
+            client.Cost,
+            latestTurn: _now + (client.Timeout * QueuedWrite.TimeoutShare),
+            since: _now
+        );
         if (queue.TryAdmit(id, write.Cost, Progress))
             Send(id);
         else
@@ -129,6 +137,10 @@ internal sealed class ModelledClient(int member, int valueBytes)
 {
     private double _scheduled;
     private int _open;
+
+    public static TimeSpan ServerTimeout => TimeSpan.FromSeconds(7);
+
+    public TimeSpan Timeout { get; init; } = ServerTimeout;
 
     public int Member => member;
 

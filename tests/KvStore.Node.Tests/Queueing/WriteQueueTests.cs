@@ -10,7 +10,11 @@ public sealed class WriteQueueTests
 {
     private const int WindowBytes = 64 << 10;
 
-    private readonly WriteQueue _queue = new(new WriteWindow(WindowBytes, WindowBytes), long.MaxValue);
+    private readonly WriteQueue _queue = new(
+        new WriteWindow(WindowBytes, WindowBytes),
+        long.MaxValue,
+        requestTimeout: TimeSpan.Zero
+    );
     private readonly RequestId _first = new(1);
 
     public WriteQueueTests()

@@ -152,6 +152,33 @@ public sealed class WriteWindowTests
         ShouldBeServedInTime(client);
     }
 
+    [Theory]
+    [InlineData(400, 2, 2)]
+    [InlineData(200, 250, 3)]
+    public void Client_WithAShortDeadline_BesideALoadAboveTheFloor_MeetsIt(
+        int distanceMillis,
+        int syncMillis,
+        int seconds
+    )
+    {
+        _log = new ModelledLog(members: 5)
+        {
+            MegabytesPerSecond = 100,
+            DistanceMillis = distanceMillis,
+            SyncMillis = syncMillis,
+        };
+        var timeout = TimeSpan.FromSeconds(seconds);
+        AddSteady(member: 0, callsPerSecond: 200);
+        var hurried = _log.Add(
+            new ModelledClient(member: 0, valueBytes: 10_000) { CallsPerSecond = 200, Timeout = timeout }
+        );
+
+        _log.Run(seconds: 30);
+
+        hurried.Refused.Should().Be(0);
+        hurried.LatencyMillis.Max().Should().BeLessThan(timeout.TotalMilliseconds);
+    }
+
     [Fact]
     public void QuietMember_ThatMissedTheSlowingOfCommits_ServesNewClients()
     {

@@ -94,7 +94,12 @@ internal sealed class OverloadPhase
     public void Run()
     {
         foreach (var member in _run.Active)
-            _queues[member.Id] = new QueuedWrites(_run, member, waitingMax: (int)World.Chance.Between(60, 300));
+            _queues[member.Id] = new QueuedWrites(
+                _run,
+                member,
+                waitingMax: (int)World.Chance.Between(60, 300),
+                _timeout
+            );
         var term = _run.Leader!.Node!.Status.Term;
         _steady = new SteadyClient(_run, _run.AnyMember());
         _steady.Begin(new LeaseId(1));
@@ -202,7 +207,7 @@ internal sealed class OverloadPhase
                 OnFailed(request, write, reply.Error);
         };
         var command = ClientCalls.Put(request, write.Key, write.Value, 0, default);
-        _queues[member.Id].Propose(client, new Proposal(request, command), _timeout);
+        _queues[member.Id].Propose(client, new Proposal(request, command));
     }
 
     private void OnDone(RequestId request, Write write, Revision revision)

@@ -9,18 +9,19 @@ namespace KvStore.Simulation;
 /// The <see cref="WriteQueue"/> in front of a simulated member, driven as the real gRPC services drive it. Each
 /// simulated entry counts as 200 kB, because it takes as long to apply as a real entry of that size.
 /// </summary>
-internal sealed class QueuedWrites(NodeRun run, NodeMember member, int waitingMax)
+internal sealed class QueuedWrites(NodeRun run, NodeMember member, int waitingMax, TimeSpan timeout)
 {
     private const long EntryCost = 200_000;
 
     private readonly WriteQueue _queue = new(
         new WriteWindow(WriteWindow.FloorBytesDefault, bytesMax: 32 << 20) { Voters = run.Active.Count },
-        waitingMax * QueuedCall.OverheadBytes
+        waitingMax * QueuedCall.OverheadBytes,
+        timeout
     );
 
     private LogProgress Progress => new(member.Process!.Now);
 
-    public void Propose(string client, Proposal proposal, TimeSpan timeout)
+    public void Propose(string client, Proposal proposal)
     {
         var progress = Progress;
         if (_queue.TryAdmit(proposal.Id, EntryCost, progress))

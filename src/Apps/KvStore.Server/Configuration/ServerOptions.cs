@@ -343,7 +343,7 @@ internal sealed record ServerOptions(Settings Settings)
     // The value of this flag goes into the Auth property.
     public static readonly ServerFlag<ulong> AuthPasswordBytesMinFlag = _users.Uint("auth-password-bytes-min", "0", "Minimum length of a new password, in bytes. Nobody can log in with an empty password, whatever the minimum.");
 
-    public static readonly ServerFlag<ulong> WriteWindowFloorBytesFlag = _limits.Uint("write-window-floor-bytes", $"{Node.WriteWindow.FloorBytesDefault}", "Bytes of unfinished writes, divided among the voters, below which no write waits for its turn. With a large value, writes enter the log in the order of arrival, as far as the memory budget allows.");
+    public static readonly ServerFlag<ulong> WriteWindowFloorBytesFlag = _limits.Uint("write-window-floor-bytes", $"{Node.WriteWindow.FloorBytesDefault}", "Bytes of unfinished writes, divided among the voters, below which no write waits for its turn. With a large value, writes enter the log in the order of arrival, up to 32 MiB for each member, or less with a small memory budget.");
     public long WriteWindowFloorBytes => long.CreateSaturating(Settings.Get(WriteWindowFloorBytesFlag));
 
     public static readonly ServerFlag<long> MemoryBytesFlag = _limits.Int("memory-bytes", "0", "Memory budget in bytes, at least 64 MiB. It cannot raise the limit of a container. 0: use what the container or the machine has.");

@@ -25,14 +25,14 @@ public sealed class FairQueue<T>(long memoryBytesMax)
     private readonly Dictionary<Flow, Backlog> _backlogs = [];
     private readonly Dictionary<ClientName, Client> _clients = [];
     private readonly Dictionary<T, Place> _places = [];
-    private readonly LinkedList<Instant> _arrivals = [];
+    private readonly SortedSet<(long Ticks, long Number)> _latestTurns = [];
     private readonly SortedSet<Backlog> _byFinish = OrderedBy<Backlog>(static flow => (flow.Finish, flow.Number));
     private readonly SortedSet<Backlog> _byDue = OrderedBy<Backlog>(static flow => (flow.Due, flow.Number));
     private readonly SortedSet<Client> _byMemory = OrderedBy<Client>(static client =>
         (client.MemoryBytes, client.Number)
     );
     private long _virtualTime;
-    private long _backlogsOpened;
+    private long _callsAdded;
     private long _memoryBytes;
     private long _waitingCost;
     private long _servedCost;
@@ -45,17 +45,21 @@ public sealed class FairQueue<T>(long memoryBytesMax)
 
     public int Count => _places.Count;
 
-    public TimeSpan LongestWaitAt(Instant now) => now - (_arrivals.First?.Value ?? now);
+    /// <summary>The earliest <see cref="QueuedCall.LatestTurn"/> of the waiting calls.</summary>
+    public Instant? MostUrgentTurn => _latestTurns.Count > 0 ? new Instant(_latestTurns.Min.Ticks) : null;
 
     public bool HasCallsOf(Flow flow) => _backlogs.ContainsKey(flow);
 
     public void Add(Flow flow, T call)
     {
         Check.That(call.Cost > 0, "every call advances the virtual time");
+        var number = ++_callsAdded;
         if (!_backlogs.TryGetValue(flow, out var backlog))
-            backlog = Open(flow);
+            backlog = Open(flow, number);
         var due = _servedCost + (backlog.Calls.Count == 0 ? _roundCost : _waitingCost);
-        _places.Add(call, new Place(backlog, backlog.Calls.AddLast(call), _arrivals.AddLast(call.Since), due));
+        _places.Add(call, new Place(backlog, backlog.Calls.AddLast(call), number, due));
+        if (call.LatestTurn is { } latest)
+            _latestTurns.Add((latest.Ticks, number));
         _waitingCost += call.Cost;
         CountMemory(backlog, call.MemoryBytes);
         if (backlog.Calls.Count == 1)
@@ -91,7 +95,8 @@ public sealed class FairQueue<T>(long memoryBytesMax)
         var backlog = place.Backlog;
         var wasFirst = place.Node.Previous is null;
         backlog.Calls.Remove(place.Node);
-        _arrivals.Remove(place.Arrival);
+        if (call.LatestTurn is { } latest)
+            _latestTurns.Remove((latest.Ticks, place.Number));
         _waitingCost -= call.Cost;
         CountMemory(backlog, -call.MemoryBytes);
         if (backlog.Calls.Count == 0)
@@ -128,9 +133,8 @@ public sealed class FairQueue<T>(long memoryBytesMax)
         backlog.Start = _virtualTime;
     }
 
-    private Backlog Open(Flow flow)
+    private Backlog Open(Flow flow, long number)
     {
-        var number = ++_backlogsOpened;
         if (!_clients.TryGetValue(flow.Client, out var client))
         {
             client = new Client(number);
@@ -192,12 +196,7 @@ public sealed class FairQueue<T>(long memoryBytesMax)
         new(Comparer<TItem>.Create((left, right) => rank(left).CompareTo(rank(right))));
 
     /// <summary>The call is due when the served cost reaches `Due`.</summary>
-    private readonly record struct Place(
-        Backlog Backlog,
-        LinkedListNode<T> Node,
-        LinkedListNode<Instant> Arrival,
-        long Due
-    );
+    private readonly record struct Place(Backlog Backlog, LinkedListNode<T> Node, long Number, long Due);
 
     private sealed class Client(long number)
     {

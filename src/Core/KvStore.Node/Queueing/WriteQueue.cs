@@ -11,7 +11,7 @@ namespace KvStore.Node;
 /// An admitted write keeps its room even if its caller gives up, because its entry stays in the log. The room is free
 /// once the node refuses the write, or applies it or a later one.
 /// </remarks>
-public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
+public sealed class WriteQueue(WriteWindow window, long memoryBytesMax, TimeSpan requestTimeout)
 {
     private readonly FairQueue<QueuedWrite> _queue = new(memoryBytesMax);
     private readonly Dictionary<RequestId, (QueuedWrite Write, Flow Flow)> _waiting = [];
@@ -30,7 +30,7 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
 
     public WriteWindow Window => window;
 
-    public long WindowBytesAt(Instant now) => window.BytesAt(now, _queue.LongestWaitAt(now));
+    public long WindowBytesAt(Instant now) => window.BytesAt(now, WaitAt(now));
 
     /// <summary>Admits a write without a wait. False if the caller must <see cref="Add"/> it.</summary>
     public bool TryAdmit(RequestId id, long cost, LogProgress log)
@@ -131,11 +131,14 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
 
     public List<WaitingClient> Clients(Instant now) => _queue.Clients(now);
 
+    private TimeSpan WaitAt(Instant now) =>
+        _queue.MostUrgentTurn is { } turn ? (requestTimeout * QueuedWrite.TimeoutShare) - (turn - now) : TimeSpan.Zero;
+
     private bool HasRoom(Instant now)
     {
         if (_pace.DelayAt(now) is not null)
             return false;
-        var probeDelay = WriteWindow.ProbeDelay(_lastCost, _queue.LongestWaitAt(now));
+        var probeDelay = WriteWindow.ProbeDelay(_lastCost, WaitAt(now));
         return _admittedBytes <= WindowBytesAt(now) || now - _silentSince >= probeDelay;
     }
 

@@ -9,7 +9,8 @@ namespace KvStore.Node;
 /// <remarks>
 /// <code>window = floor ÷ voters + rate × wait ÷ 6, and at most the largest size</code>
 /// The rate is that of this member's applied writes: each adds its cost, and the sum decays with a time constant of one
-/// second. The wait is that of the oldest queued write.
+/// second. The wait is that of the most urgent queued write; a deadline that is 4 s shorter than the server's timeout
+/// counts as about 4 s of waiting.
 /// A load that fits the floor never waits. If the window is too small for a slow disk or a far site, the wait grows and
 /// opens it; the wait settles below six commits. In a flood, the log holds the floor and about a sixth of the
 /// flooder's wait, which its timeout limits. The voters divide the floor, because their writes share one log.

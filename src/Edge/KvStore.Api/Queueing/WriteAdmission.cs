@@ -14,7 +14,8 @@ internal sealed class WriteAdmission(IKvNode node, PendingCalls calls, ApiOption
     private readonly ProposalGroups _proposals = new(node, calls);
     private readonly WriteQueue _queue = new(
         new WriteWindow(options.WindowFloorBytes, options.Memory.WindowBytesMax),
-        options.Memory.QueueBytesMax
+        options.Memory.QueueBytesMax,
+        options.RequestTimeout
     );
 
     // True while the work item is queued or runs. No write is admitted directly then, or it could overtake the group.
