@@ -131,8 +131,7 @@ public sealed class SpaceReleaseTests : IDisposable
             "40 26 0:44 / /tank rw shared:9 - zfs tank/data rw,xattr",
         ];
 
-        var mount = MountFacts.MountOf(table, major, minor);
-        MountFacts.Discards(mount).Should().Be(discards);
+        MountFacts.Discards(table, major, minor).Should().Be(discards);
     }
 
     [Fact]
