@@ -278,11 +278,18 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
             unflushed = await WritePieceAsync(_largeAnswer.Body, unflushed).ConfigureAwait(false);
         for (var i = 0; i < _largeAnswer?.Rest.Length; i++)
             unflushed = await WritePieceAsync(_largeAnswer.Rest.Span[i], unflushed).ConfigureAwait(false);
-        while (
-            _largeAnswer is PiecewiseAnswer piecewise
-            && await piecewise.NextAsync().ConfigureAwait(false) is { IsEmpty: false } piece
-        )
-            unflushed = await WritePieceAsync(piece, unflushed).ConfigureAwait(false);
+        while (_largeAnswer is PiecewiseAnswer piecewise)
+        {
+            // Kestrel's output loop spins while a stream has unflushed bytes. A few such loops would hold all threads
+            // of the pool, for which the next piece waits.
+            if (unflushed > 0)
+                await EndChunkAsync().ConfigureAwait(false);
+            var piece = await piecewise.NextAsync().ConfigureAwait(false);
+            if (piece.IsEmpty)
+                break;
+            unflushed = await WritePieceAsync(piece, unflushed: 0).ConfigureAwait(false);
+        }
+
         _overflow?.Release();
         _largeAnswer?.OnSent();
         _overflow = null;
@@ -303,15 +310,21 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
             unflushed += chunk.Length;
             if (unflushed < _chunkBytes)
                 continue;
-            var time = call.Middleware.Options.Time;
-            var offered = time.GetTimestamp();
-            await FlushChunkAsync().ConfigureAwait(false);
-            if (!_hasLargeChunk)
-                _chunkBytes = AnswerChunks.Next(_chunkBytes, time.GetElapsedTime(offered), _largeAnswer);
+            await EndChunkAsync().ConfigureAwait(false);
             unflushed = 0;
         }
 
         return unflushed;
+    }
+
+    /// <summary>Flushes a chunk, and sizes the next chunk by the time that the client took.</summary>
+    private async ValueTask EndChunkAsync()
+    {
+        var time = call.Middleware.Options.Time;
+        var offered = time.GetTimestamp();
+        await FlushChunkAsync().ConfigureAwait(false);
+        if (!_hasLargeChunk)
+            _chunkBytes = AnswerChunks.Next(_chunkBytes, time.GetElapsedTime(offered), _largeAnswer);
     }
 
     /// <summary>
