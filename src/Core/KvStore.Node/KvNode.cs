@@ -50,7 +50,7 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
         );
         var self = restored.Identity.Member;
         Opened = OpenedData.Of(restored, plan, options);
-        RefuseIfFenced(new DirectoryFence(platform.Files, options), restored, options.DataDirectory);
+        StartedFenced = CheckFence(new DirectoryFence(platform.Files, options), restored, options.DataDirectory);
         _log = restored.Log;
         _trace = platform.Trace;
         _clock = platform.Now;
@@ -76,7 +76,10 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
             new ConsensusLinks(sender, peers, consensusTo),
             new PublishedState(_status, _stores, Vitals),
             prng.Fork()
-        );
+        )
+        {
+            StartedFenced = StartedFenced,
+        };
         var applyLane = new ApplyLane(platform, options, _stores, restored.Applier, MakeApplier, applyTo, Vitals);
         _watchLane = new WatchLane(
             new MvccWatchHistory(restored.Store.Mvcc),
@@ -172,6 +175,9 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
     }
 
     public OpenedData Opened { get; }
+
+    /// <summary>If true, the node must get no tick and no peer until <see cref="FencedLog"/> lets it start.</summary>
+    public bool StartedFenced { get; }
 
     public bool IsHalted => _isHalted;
 
@@ -318,13 +324,15 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
         _log.Dispose();
     }
 
-    /// <summary>Runs before any lane, because the only voter of a cluster elects itself at once.</summary>
-    private void RefuseIfFenced(DirectoryFence directory, MemberRestore restored, string path)
+    /// <summary>True if the log has a fence that may fall. Throws if the member was removed.</summary>
+    private bool CheckFence(DirectoryFence directory, MemberRestore restored, string path)
     {
         try
         {
-            if (directory.JudgeLog(Opened) is { } fence)
+            var fence = directory.JudgeLog(Opened);
+            if (fence is { IsRemoved: true })
                 throw new FencedException(fence, path);
+            return fence is not null;
         }
         catch
         {

@@ -24,6 +24,9 @@ public sealed record NodeStatus
 
     public LogIndex LastIndex { get; init; }
 
+    /// <summary>The term of the entry at <see cref="LastIndex"/>.</summary>
+    public Term LastTerm { get; init; }
+
     public LogIndex CommitIndex { get; init; }
 
     /// <inheritdoc cref="RaftCore.CommitTerm"/>
@@ -106,6 +109,14 @@ public sealed record NodeStatus
     /// acknowledged (R10).
     /// </summary>
     public string? Quarantine { get; init; }
+
+    /// <summary>True if the member has applied all of its log that it can without its peers.</summary>
+    public bool HasReplayed => AppliedIndex >= CommitIndex || IsRemoved || Quarantine is not null;
+
+    public Member? Find(MemberId id) => Members.FirstOrDefault(member => member.Id == id);
+
+    /// <summary>The member's name, or else its ID.</summary>
+    public string NameOf(MemberId id) => Find(id) is { IsStarted: true } member ? member.Name : id.ToString();
 
     /// <summary>
     /// True if this is the only member, and it has applied all that is committed (N-9). Every view that is opened from

@@ -7,7 +7,7 @@ using ServerServiceDefinition = Grpc.Core.ServerServiceDefinition;
 namespace KvStore.PeerTransport;
 
 /// <summary>
-/// Answers on the peer port of a process that has no data, and so no IDs. It answers one kind of call, and refuses all
+/// Answers on the peer port of a process that has no data, or is fenced. It answers one kind of call, and refuses all
 /// other calls and all streams as a member that is down would. Any thread.
 /// </summary>
 /// <param name="method">The call that is answered.</param>
@@ -17,7 +17,7 @@ public sealed class EmptyPeer(string method, Func<byte[]> answer, Action<PeerHan
 {
     private static readonly PeerAnswer _refusal = PeerAnswer.Fail(
         StatusCode.Unavailable,
-        "the process at this address has no data, and waits; see its log"
+        "the process at this address has no data or is fenced, and waits; see its log"
     );
 
     public void Register(GrpcServiceTable table) =>

@@ -215,6 +215,48 @@ public sealed class AcquaintancesTests
     }
 
     [Fact]
+    public void OlderCopy_WhoseLanesMayStillAppend_IsNotFreedByALongerLog()
+    {
+        var members = Found(3, _prng);
+        Run(First, members);
+        members[2].Apply(100);
+        members[0].Meet(members[2]);
+        var copy = members[2].Restart(logEnd: 99);
+
+        (copy.Meet(members[1]), copy.Meet(members[0])).Should().Be((Admitted, OwnDirectoryIsOld));
+
+        var drained = new OpenedData { Self = copy.Id, LogEnd = new LogIndex(101) };
+        FenceRules.OfLog(drained, copy.Known.Fence).Should().NotBeNull();
+    }
+
+    [Theory]
+    [InlineData(3, true, false, false)]
+    [InlineData(3, true, true, false)]
+    [InlineData(3, false, false, true)]
+    [InlineData(1, true, false, false)]
+    [InlineData(1, true, true, true)]
+    public void UnlistedPeer_FencesNoWorkingMajority_ButAnOutgrownFounder(
+        int size,
+        bool hasLeader,
+        bool peerHasLeader,
+        bool isFenced
+    )
+    {
+        var members = Found(size, _prng);
+        Run(First, members);
+        var copy = members[0].Restart();
+        var added = Join(5, _prng, [.. members, Join(4, _prng, members)]);
+        members[0].Apply(100);
+        added.Meet(members[0]);
+        copy.Status = copy.Status with { Leader = hasLeader ? copy.Id : MemberId.None };
+        added.Status = added.Status with { Leader = peerHasLeader ? added.Id : MemberId.None };
+
+        copy.Meet(added).Should().Be(OwnDirectoryIsOld);
+
+        (copy.Known.Fence is not null).Should().Be(isFenced);
+    }
+
+    [Fact]
     public void MajorityFoundedAgain_AndTheMemberWithTheData_StayApartAndRun()
     {
         var old = Found(3, _prng);

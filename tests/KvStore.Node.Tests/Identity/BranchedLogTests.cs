@@ -71,6 +71,30 @@ public sealed class BranchedLogTests
         member.Known.Fence.Should().BeNull();
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void OlderCopy_WithWritesOfItsOwn_IsABranch_ThatOnlyAVoterFences(bool isLearner)
+    {
+        var witness = Live(_members[0], "2:4-20");
+        witness.Meet(Live(_members[1], "2:4-20"));
+        var copy = WithLeader(Live(_members[1], "@9 3:10-12"));
+        var listed = copy.Status.Members.Select(member =>
+            member with
+            {
+                IsLearner = isLearner && member.Id == witness.Id,
+            }
+        );
+        copy.Status = copy.Status with { Members = [.. listed] };
+
+        (copy.Meet(witness), witness.Meet(copy)).Should().Be((Branched, Branched));
+
+        if (isLearner)
+            copy.Known.Fence.Should().BeNull();
+        else
+            copy.Known.Fence!.Reason.Should().Contain("may have writes").And.NotContain("put the newest one back");
+    }
+
     [Fact]
     public void Member_ThatGotASnapshot_LearnsTheEarlierTerms_AndStoresThemAtOnce()
     {

@@ -48,6 +48,24 @@ public sealed class IdentityFileTests
         }
     }
 
+    [Fact]
+    public void Read_FenceOfAnOlderRelease_GetsItsKind()
+    {
+        static FenceKind KindOf(Fence fence, bool isFounded)
+        {
+            var file = Written().File;
+            file.Write(new Introduction(_before) { Fence = fence, IsFounded = isFounded });
+            return file.Read()!.Fence.Kind;
+        }
+
+        KindOf(new Fence { IsRemoved = true }, isFounded: true).Should().Be(FenceKind.Removed);
+        KindOf(new Fence { Name = "m2" }, isFounded: true).Should().Be(FenceKind.OtherOwner);
+        KindOf(new Fence { Witnesses = { "http://m2:2380" } }, isFounded: false).Should().Be(FenceKind.DataIsGone);
+        KindOf(new Fence { LogEnd = 9 }, isFounded: true).Should().Be(FenceKind.WrongLog);
+        KindOf(new Fence(), isFounded: true).Should().Be(FenceKind.BegunAgain);
+        KindOf(new Fence(), isFounded: false).Should().Be(FenceKind.WrongLog);
+    }
+
     private static (SimulatedDisk Disk, IdentityFile File) Written()
     {
         var disk = new SimulatedDisk(new Prng(1));

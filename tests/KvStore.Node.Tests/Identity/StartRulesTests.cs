@@ -118,7 +118,7 @@ public sealed class StartRulesTests
     [Theory]
     [InlineData("silent silent", "New", "[found]")]
     [InlineData("data+met silent", "New", "[fence] member")]
-    [InlineData("data+other silent", "New", "[fence] cluster ID mismatch")]
+    [InlineData("data+other silent", "New", "cluster ID mismatch")]
     [InlineData("data silent", "Existing added", "[join]")]
     [InlineData("older silent", "Existing added", "[join]")]
     [InlineData("data+met silent", "Existing added", "[fence] member")]

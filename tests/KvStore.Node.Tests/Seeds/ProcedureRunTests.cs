@@ -38,6 +38,7 @@ public sealed class ProcedureRunTests
                 "a directory was refused again: Swapped",
                 "a directory was refused again: Cloned",
                 "a directory was refused again: Overtaken",
+                "machines served that were reverted in turn",
                 "a stranger ran at a member's address",
                 "state Auto: Wait",
             ]);
@@ -45,6 +46,10 @@ public sealed class ProcedureRunTests
     [Fact]
     public void WipedVoter_BesideAFounderThatHasNeverRun_GetsItsDataBack() =>
         ProcedureRun.RunWithWrongDirectories(3120).Failure.Should().BeNull();
+
+    [Fact]
+    public void OlderCopy_WhoseWitnessHasForgotten_WaitsUntilAMajorityHasEachWrite() =>
+        ProcedureRun.RunWithWrongDirectories(1683).Failure.Should().BeNull();
 
     [Fact]
     public void MemberLeftOutOfARestore_AdmitsNoMemberThatTheRestoredClusterAdds() =>

@@ -146,6 +146,7 @@ public sealed class RecoveryTests : IDisposable
         await StartAsync([newest, old], "opened the member");
         await old.UntilLoggedAsync("stays fenced");
         old.Process.Errors.Should().ContainAll("is an older copy", "no majority", "kvctl member recover");
+        old.Process.Errors.Should().Contain("member recover\\\" for m3");
         (await RecoverAsync(newest, "--dry-run")).Errors.Should().Contain("a running member uses");
         await newest.KillAsync();
 

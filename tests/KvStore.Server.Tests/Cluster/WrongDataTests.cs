@@ -106,6 +106,103 @@ public sealed class WrongDataTests : IDisposable
         await copied.UntilLoggedAsync("opened the client ports");
     }
 
+    [Fact]
+    public async Task Machines_RevertedInTurn_WaitForTheLast_AndThenServe()
+    {
+        var last = _members[2];
+        await StartAsync(_members);
+        foreach (var member in _members)
+            await member.UntilKnownAsync(peers: 2, () => PutAsync(member, "of the snapshot"));
+        await KillAsync(_members);
+        await Task.WhenAll(_members.Select(CopyAsync));
+        await StartAsync(_members);
+        await PutAsync(last, "later");
+        var end = (await StatusAsync(last)).RaftIndex;
+        foreach (var file in _members.Select(IdentityOf))
+            await Until.TrueAsync(() => file.Read()!.Others.All(other => other.Applied >= end));
+        foreach (var member in _members[..2])
+        {
+            await member.KillAsync();
+            RevertToCopy(member);
+            await AssertFencedAsync(member, "stays fenced");
+        }
+
+        await last.KillAsync();
+        await SuperviseAsync(_members[..2], until: "so start them: m3.");
+        RevertToCopy(last);
+        last.Start();
+        await SuperviseAsync(_members, until: "ready to serve");
+
+        (await GetAsync(_members[0])).Should().Be("of the snapshot");
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task FirstMember_WhoseGrownClusterStops_ServesOtherData_ButNoOlderCopy(bool isOlderCopy)
+    {
+        var entries = FlagOf(_members[0], "--initial-cluster").Split(',');
+        using var first = _members[0].With("--initial-cluster", entries[0]);
+        using var second = _members[1]
+            .With($"--initial-cluster={entries[0]},{entries[1]}", "--initial-cluster-state=existing");
+        using var third = _members[2].With("--initial-cluster-state=existing");
+        await StartAsync(first);
+        await PutAsync(first, "backup");
+        await first.TerminateAsync();
+        await CopyAsync(first);
+        // The copy is then like a directory that etcdutl has restored: it has the same IDs, but another history.
+        if (!isOlderCopy)
+            Directory.Delete(DirectoryOf(first), recursive: true);
+        await StartAsync(first);
+        foreach (var added in new[] { second, third })
+        {
+            var url = FlagOf(added, "--initial-advertise-peer-urls");
+            await CtlAt(first).SucceedAsync("member", "add", added.Name, "--peer-urls", url);
+            await StartAsync(added);
+        }
+
+        var end = (await StatusAsync(first)).RaftIndex;
+        await Until.TrueAsync(() => IdentityOf(second).Read()!.Others.All(other => other.Applied >= end));
+        await first.TerminateAsync();
+        await PutAsync(second, "later");
+        RevertToCopy(first);
+        first.Start();
+        await first.Process.WaitForExitAsync(Timeouts.Usual);
+        first.Process.Errors.Should().Contain("stays fenced");
+
+        await KillAsync(second, third);
+        if (isOlderCopy)
+        {
+            await AssertFencedAsync(first, "stays fenced");
+            return;
+        }
+
+        await StartAsync(first);
+        (await GetAsync(first)).Should().Be("backup");
+    }
+
+    [Fact]
+    public async Task Members_RebuiltInPlaceWithANewToken_WaitForTheLast_AndThenFound()
+    {
+        using var first = _members[0].With("--initial-cluster-token=new");
+        using var second = _members[1].With("--initial-cluster-token=new");
+        using var third = _members[2].With("--initial-cluster-token=new");
+        ServerProcess[] rebuilt = [first, second, third];
+        await StartAsync(_members);
+        foreach (var (old, member) in _members.Zip(rebuilt))
+        {
+            await old.KillAsync();
+            Directory.Delete(DirectoryOf(old), recursive: true);
+            member.Start();
+            if (member != third)
+                await member.UntilLoggedAsync("waits: cluster ID mismatch");
+        }
+
+        await Task.WhenAll(rebuilt.Select(static member => member.UntilReadyAsync()));
+        await PutAsync(first, "new");
+        (await GetAsync(third)).Should().Be("new");
+    }
+
     /// <summary>Both branches begin with an election on the same data, so they usually have the same term.</summary>
     [Fact]
     public async Task Member_ThatOlderCopiesHaveOvertaken_KeepsItsData_AndTheCopiesServe()
@@ -116,18 +213,13 @@ public sealed class WrongDataTests : IDisposable
         foreach (var member in _members)
             await member.UntilKnownAsync(peers: 2, () => PutAsync(member, "common"));
         await KillAsync(_members);
-        foreach (var directory in copied.Select(DirectoryOf))
-            (await ChildProcess.RunAsync("cp", ["-a", directory, directory + ".copy"])).ExitCode.Should().Be(0);
+        await Task.WhenAll(copied.Select(CopyAsync));
         await StartAsync(_members);
         await PutAsync(sound, "acknowledged");
         await UntilLeaderIsStoredAsync(sound);
         var end = (await StatusAsync(sound)).RaftIndex;
         await KillAsync(_members);
-        foreach (var directory in copied.Select(DirectoryOf))
-        {
-            Directory.Delete(directory, recursive: true);
-            Directory.Move(directory + ".copy", directory);
-        }
+        Array.ForEach(copied, RevertToCopy);
 
         await StartAsync(copied);
         while ((await StatusAsync(copied[0])).RaftIndex < end + 20)
@@ -248,7 +340,7 @@ public sealed class WrongDataTests : IDisposable
         await StartAsync(running);
         await PutAsync(running, "acknowledged");
         foreach (var member in _members[1..])
-            await AssertFencedAsync(member, "cluster ID mismatch: m1 at");
+            await AssertWaitsAndKillAsync(member, "cluster ID mismatch: m1 at");
 
         await CtlAt(running)
             .SucceedAsync("member", "add", "m2", "--peer-urls", FlagOf(_members[1], "--initial-advertise-peer-urls"));
@@ -258,7 +350,7 @@ public sealed class WrongDataTests : IDisposable
         (await GetAsync(added)).Should().Be("acknowledged");
 
         await KillAsync(running, added);
-        await AssertFencedAsync(_members[2], "cluster ID mismatch: m1 at");
+        await AssertWaitsAndKillAsync(_members[2], "cluster ID mismatch: m1 at");
         await CtlAt(_members[2]).SucceedAsync("member", "trust", "--data-dir", DirectoryOf(_members[2]));
         _members[2].Start();
         await _members[2].UntilLoggedAsync("opened the member");
@@ -275,7 +367,7 @@ public sealed class WrongDataTests : IDisposable
         using var founder = _members[2].With(own);
         await StartAsync(stranger, strangersPeer);
         await PutAsync(stranger, "foreign");
-        await AssertFencedAsync(founder, "cluster ID mismatch: m1 at");
+        await AssertWaitsAndKillAsync(founder, "cluster ID mismatch: m1 at");
 
         await KillAsync(stranger, strangersPeer);
         Directory.Delete(DirectoryOf(stranger), recursive: true);
@@ -470,13 +562,25 @@ public sealed class WrongDataTests : IDisposable
             await member.UntilReadyAsync();
     }
 
+    /// <summary>Restarts each member that has exited, until all have logged the text.</summary>
+    private static Task SuperviseAsync(ServerProcess[] members, string until) =>
+        Until.TrueAsync(() =>
+        {
+            foreach (var member in members.Where(static member => member.Process.HasExited))
+                member.Start();
+            return members.All(member => member.Process.Errors.Contains(until, StringComparison.Ordinal));
+        });
+
     /// <summary>Waits until the member's identity file names the leader of its present term, or a later one.</summary>
     private static async Task UntilLeaderIsStoredAsync(ServerProcess member)
     {
         var term = (await StatusAsync(member)).RaftTerm;
-        var file = new IdentityFile(new OsFileSystem(), new NodeOptions { DataDirectory = DirectoryOf(member) });
+        var file = IdentityOf(member);
         await Until.TrueAsync(() => file.Read()!.Lineage is [.., { LeaderRun: not 0 } last] && last.Term >= term);
     }
+
+    private static IdentityFile IdentityOf(ServerProcess member) =>
+        new(new OsFileSystem(), new NodeOptions { DataDirectory = DirectoryOf(member) });
 
     private static Task KillAsync(params ServerProcess[] members) =>
         Task.WhenAll(members.Select(member => member.KillAsync()));
@@ -486,6 +590,29 @@ public sealed class WrongDataTests : IDisposable
         member.Start();
         await AssertStopsAsync(member, reason);
         member.Process.Errors.Should().Contain("kvctl member trust --data-dir");
+    }
+
+    private static async Task AssertWaitsAndKillAsync(ServerProcess member, string reason)
+    {
+        member.Start();
+        await member.UntilLoggedAsync("the member has no data and waits");
+        await member.KillAsync();
+        member
+            .Process.Errors.Should()
+            .ContainAll(reason, "kvctl member trust --data-dir")
+            .And.NotContain("opened the member");
+    }
+
+    private static async Task CopyAsync(ServerProcess member)
+    {
+        var directory = DirectoryOf(member);
+        (await ChildProcess.RunAsync("cp", ["-a", directory, directory + ".copy"])).ExitCode.Should().Be(0);
+    }
+
+    private static void RevertToCopy(ServerProcess member)
+    {
+        Directory.Delete(DirectoryOf(member), recursive: true);
+        Directory.Move(DirectoryOf(member) + ".copy", DirectoryOf(member));
     }
 
     private static async Task AssertRemovedAsync(ServerProcess member)

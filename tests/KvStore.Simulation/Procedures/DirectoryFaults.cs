@@ -5,7 +5,7 @@ namespace KvStore.Simulation;
 /// <summary>
 /// Starts founding members on wrong data directories (rolled back, wiped, swapped or cloned), and stops any member for
 /// a while. Each member's correct directory is kept, so no acknowledged write may be lost.
-/// <see cref="InstalledMember"/> checks that a directory that was refused once never rejoins the cluster, and that no
+/// <see cref="InstalledMember"/> checks that a directory that was refused stays out while it can do harm, and that no
 /// member exits while it runs on its correct directory.
 /// </summary>
 internal sealed class DirectoryFaults(ProcedureRun run, MemberAdditions additions)
@@ -43,6 +43,23 @@ internal sealed class DirectoryFaults(ProcedureRun run, MemberAdditions addition
         return wrong.Kind == WrongKind.Wiped
             ? known is { Directory: not 0 }
             : member.IsUp && known?.Applied > member.Node!.Opened.LogEnd.Value;
+    }
+
+    /// <summary>
+    /// A witness can forget its objection in a crash. The fence may then fall, but only if every voter answers, and
+    /// each majority has all that the cluster has applied.
+    /// </summary>
+    public void CheckFallenFence(InstalledMember member)
+    {
+        World.Sometimes("a fence fell after its witness had forgotten");
+        var cluster = member.Cluster;
+        var voters = cluster.Listed.Where(static listed => !listed.IsLearner);
+        var machines = run.Machines.Where(machine => voters.Any(voter => machine.IsAt(voter.PeerUrls)));
+        var reports = machines.Select(static machine => machine.Member?.Report()).ToList();
+        if (reports.Contains(null))
+            World.Fail($"the fence of {member} falls while a voter is silent");
+        else if (reports.Count(report => report!.LastIndex < cluster.Applied.Value) > reports.Count / 2)
+            World.Fail($"the fence of {member} falls while a majority lacks entry {cluster.Applied}");
     }
 
     public void Begin()

@@ -19,6 +19,7 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
     private readonly ProcedureRun _run;
     private readonly BootstrapPlan _plan;
     private SimulatedStart? _waiting;
+    private FencedLog? _fenced;
     private bool _isSwitchedOff;
 
     /// <summary>Installs the member, and destroys the machine's previous data.</summary>
@@ -157,7 +158,7 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
     public MemberReport? Report()
     {
         if (!IsUp)
-            return _waiting?.Report();
+            return _fenced?.Report ?? _waiting?.Report();
         var status = Status!;
         var report = Gate!.Report();
         // A leader reports that it leads only if no member has a higher term. This stands in for confirmation by a
@@ -259,12 +260,48 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
         try
         {
             var node = KvNode.Start(platform, options, plan);
-            CheckOwner(process, node, then: () => Connect(node, options, streams, claim));
+            void TakePart() => CheckOwner(process, node, then: () => Connect(node, options, streams, claim));
+            if (node.StartedFenced)
+                WaitBehindFence(process, node, TakePart);
+            else
+                TakePart();
         }
         catch (FencedException fenced)
         {
             Exit(fenced.Message);
         }
+    }
+
+    private void WaitBehindFence(SimulatedProcess process, KvNode node, Action then)
+    {
+        switch (node.Status.HasReplayed ? JudgeFence(node) : null)
+        {
+            case StartDecision.Refuse refusal:
+                Exit(refusal.Reason);
+                break;
+            case StartDecision.Start when Wrong is { Kind: WrongKind.RolledBack or WrongKind.Wiped }:
+                _run.Directories!.CheckFallenFence(this);
+                // The member's own directory returns later, and would lack what this directory acknowledges.
+                Kill();
+                break;
+            case StartDecision.Start:
+                World.Sometimes($"a fence fell: {Wrong?.Kind}");
+                _fenced = null;
+                then();
+                break;
+            default:
+                process.After(_run.Options.ElectionTimeout / 4, () => WaitBehindFence(process, node, then));
+                break;
+        }
+    }
+
+    private StartDecision JudgeFence(KvNode node)
+    {
+        _fenced ??= new DirectoryFence(Data.Disk, _run.Options).Open(node, World.Chance.Fork());
+        var decision = _fenced.Decide(SimulatedStart.Survey(_run, Machine, _fenced.Addresses), node.Now);
+        if (decision is StartDecision.Wait wait)
+            World.Note($"{this} waits: {wait.Reason}");
+        return decision;
     }
 
     private void CheckOwner(SimulatedProcess process, KvNode node, Action then)
@@ -286,7 +323,7 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
 
     private void Connect(KvNode node, NodeOptions options, PeerStreams streams, LeaderClaim claim)
     {
-        if (Wrong is { MayRun: false })
+        if (Wrong is { MayRun: false, Kind: not WrongKind.Reverted })
             World.Fail($"{this} takes part with a directory that is {Wrong.Kind}, after {Wrong.Refusals} refusals");
         var gate = new SimulatedGate(Data.Disk, options, node, World.Chance.Fork());
         if (options.ForcesNewCluster)
@@ -363,6 +400,7 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
     private void OnEnded(string why)
     {
         _waiting = null;
+        _fenced = null;
         _run.OnCrash();
         World.Sometimes("a process ended: " + why.Split(':')[0]);
         World.Note($"{this} ended: {why}");

@@ -23,7 +23,7 @@ internal sealed class OvertakingCopies(ProcedureRun run, TrueCluster original)
         var others = members.FindAll(member => member != sound);
         var directories = others.ConvertAll(static member => member.Data.Copy());
         RestartSometimes(original, members);
-        MustServe(original);
+        run.MustServe(original);
         World.RunUntil(World.Now + _probeTime);
         members.ForEach(static member => member.SwitchOff());
 
@@ -42,22 +42,16 @@ internal sealed class OvertakingCopies(ProcedureRun run, TrueCluster original)
         sound.Wrong = new WrongDirectory(WrongKind.Overtaken, sound.OwnData);
         sound.SwitchOn();
         run.Must(() => sound.Wrong.Refusals > 1, "the overtaken member is not fenced");
-        MustServe(branch);
+        run.MustServe(branch);
     }
 
     private void RestartSometimes(TrueCluster cluster, List<InstalledMember> members)
     {
         while (World.Chance.Chance(1, 2))
         {
-            MustServe(cluster);
+            run.MustServe(cluster);
             members.ForEach(static member => member.SwitchOff());
             members.ForEach(static member => member.SwitchOn());
         }
-    }
-
-    private void MustServe(TrueCluster cluster)
-    {
-        var since = World.Now;
-        run.Must(() => cluster.LastServed > since, $"{cluster.Name} does not serve");
     }
 }

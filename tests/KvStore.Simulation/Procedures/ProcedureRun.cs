@@ -164,6 +164,12 @@ public sealed class ProcedureRun
 
     internal void Must(Func<bool> condition, string otherwise) => Must(condition, () => otherwise, _lookInterval);
 
+    internal void MustServe(TrueCluster cluster)
+    {
+        var since = World.Now;
+        Must(() => cluster.LastServed > since, $"{cluster.Name} does not serve");
+    }
+
     /// <summary>Does something at random times, until everything heals. A null interval means never.</summary>
     internal void Repeat(TimeSpan? meanInterval, Action act)
     {
@@ -203,11 +209,8 @@ public sealed class ProcedureRun
             World.Fail($"the archive cannot be read: {fault.Message}");
         }
 
-        if (HasDirectoryFaults && World.Failure is null && World.Chance.Chance(1, 4))
-        {
-            _writes.Resume();
-            new OvertakingCopies(this, _clusters[^1]).Run();
-        }
+        if (HasDirectoryFaults && World.Failure is null)
+            EndWithCopies();
 
         return new RunResult(
             World.Seed,
@@ -221,6 +224,15 @@ public sealed class ProcedureRun
             _crashes,
             World.Reached
         );
+    }
+
+    private void EndWithCopies()
+    {
+        _writes.Resume();
+        if (World.Chance.Chance(1, 4))
+            new OvertakingCopies(this, _clusters[^1]).Run();
+        else if (World.Chance.Chance(1, 3))
+            new RevertedMachines(this, _clusters[^1], _operator.Additions).Run(_writes.Stop);
     }
 
     private void BeginFaults()

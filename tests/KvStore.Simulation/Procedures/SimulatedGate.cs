@@ -35,7 +35,7 @@ internal sealed class SimulatedGate
         _file = new IdentityFile(disk, options);
         _electionMax = ElectionTimeoutsMax * options.ElectionTimeout;
         var stored = node.Opened.IsNew ? null : _file.Read();
-        _known = new Acquaintances(stored, node.Opened, prng);
+        _known = new Acquaintances(stored, node.Opened, prng) { HasKeys = node.Applied.RetainedBytes > 0 };
         if (!_known.ToStore().Equals(stored))
             _file.Write(_known.ToStore());
     }

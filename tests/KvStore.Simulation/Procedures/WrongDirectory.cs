@@ -26,4 +26,7 @@ internal enum WrongKind
 
     /// <summary>The member's own directory, after <see cref="OvertakingCopies"/> have gone on without it.</summary>
     Overtaken,
+
+    /// <summary>A snapshot that is the right directory once all <see cref="RevertedMachines"/> are back.</summary>
+    Reverted,
 }

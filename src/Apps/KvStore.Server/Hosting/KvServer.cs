@@ -130,7 +130,14 @@ internal sealed class KvServer : IAsyncDisposable
         PrepareHost();
         var lateNetwork = new LatePeerNetwork();
         var node = await StartNodeAsync(lateNetwork, stop);
-        await Bootstrap.CheckOwnerAsync(Options, node, stop);
+        if (node.StartedFenced)
+            await FencedStart.WaitAsync(_parts, node, stop);
+        Logger.Info(
+            "opened the member",
+            ("member-id", node.Status.Self.ToString()),
+            ("cluster-id", node.Status.Cluster.ToString())
+        );
+        await Bootstrap.CheckOwnerAsync(_parts, node, stop);
         var member = BuildAround(node, lateNetwork);
         var verification = new TakeoverVerification(_parts, member);
         await member.Peers.StartAsync();
@@ -213,11 +220,6 @@ internal sealed class KvServer : IAsyncDisposable
         };
         _node = await NodeSetup.StartAsync(_parts, dependencies, stop);
         _spaceRelease = SpaceRelease.Start(NodeSetup.FileDirectories(_parts), _parts.Descriptors.HeldFiles);
-        Logger.Info(
-            "opened the member",
-            ("member-id", _node.Status.Self.ToString()),
-            ("cluster-id", _node.Status.Cluster.ToString())
-        );
         return _node;
     }
 

@@ -64,17 +64,7 @@ internal static class NodeSetup
             ? Bootstrap.PlanWithLog(options)
             : await Bootstrap.PlanAsync(parts, () => MemberData.HasLog(platform.Files, node), stop);
         DataDirectories.Pin(parts);
-        try
-        {
-            return KvNode.Start(platform, node, plan);
-        }
-        catch (FencedException fenced) when (!fenced.IsRemoved)
-        {
-            var peers = await PeerSurvey.OfInitialCluster(options).AskAllAsync(stop);
-            if (new DirectoryFence(platform.Files, node).JudgeRemoval(peers) is { } removal)
-                throw new FencedException(removal, options.DataDirectory);
-            throw;
-        }
+        return KvNode.Start(platform, node, plan);
     }
 
     /// <summary>Creates the <see cref="HistoryGate"/>, which decides which peers may connect.</summary>
@@ -125,8 +115,7 @@ internal static class NodeSetup
         return node with { WalDirectory = options.WalDirectory ?? node.WalDirectory };
     }
 
-    public static DirectoryFence FenceOf(ServerOptions options) =>
-        new(new OsFileSystem(waitsForDisk: !options.UnsafeNoSync), AsGiven(options));
+    public static DirectoryFence FenceOf(ServerParts parts) => new(parts.Files, AsGiven(parts.Options));
 
     public static ForceMarker MarkOf(ServerOptions options) =>
         new(new OsFileSystem(waitsForDisk: !options.UnsafeNoSync), AsGiven(options));

@@ -68,7 +68,7 @@ internal sealed class HistoryGate : IPeerGate
         _prng = prng;
         _logger = logger;
         var stored = opened.IsNew ? null : file.Read();
-        _known = new Acquaintances(stored, opened, prng);
+        _known = new Acquaintances(stored, opened, prng) { HasKeys = node.Applied.RetainedBytes > 0 };
         if (!_known.ToStore().Equals(stored))
             file.Write(_known.ToStore());
     }

@@ -61,8 +61,17 @@ internal sealed class PeerEndpoint : IAsyncDisposable
         Network.Start(_node);
     }
 
+    /// <summary>Listens for a process that does not take part yet.</summary>
+    public static Task<WebApplication> ListenAsync(ServerParts parts, EmptyPeer peer, CancellationToken stop)
+    {
+        var table = new GrpcServiceTable();
+        peer.Register(table);
+        var middleware = new GrpcMiddlewareOptions { Stopping = stop };
+        return ListenAsync(parts, pipeline => pipeline.UseGrpc(table, middleware).Run(peer.RefuseStreamAsync));
+    }
+
     /// <summary>Listens on --listen-peer-urls.</summary>
-    public static Task<WebApplication> ListenAsync(ServerParts parts, Action<IApplicationBuilder> pipeline)
+    private static Task<WebApplication> ListenAsync(ServerParts parts, Action<IApplicationBuilder> pipeline)
     {
         var options = parts.Options;
         var listener = new ListenerOptions

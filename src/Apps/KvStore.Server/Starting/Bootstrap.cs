@@ -11,7 +11,7 @@ namespace KvStore.Server;
 /// </summary>
 internal static class Bootstrap
 {
-    private static readonly TimeSpan _replayPoll = TimeSpan.FromMilliseconds(2);
+    public static readonly TimeSpan ReplayPoll = TimeSpan.FromMilliseconds(2);
 
     /// <summary>A founder keeps its plan, because it may have died before its log had the founding entries.</summary>
     public static BootstrapPlan PlanWithLog(ServerOptions options) =>
@@ -44,13 +44,14 @@ internal static class Bootstrap
 
     /// <summary>Refuses another member's directory. Call this before the node is connected to its peers.</summary>
     /// <exception cref="FencedException">The directory was swapped or cloned.</exception>
-    public static async Task CheckOwnerAsync(ServerOptions options, KvNode node, CancellationToken stop)
+    public static async Task CheckOwnerAsync(ServerParts parts, KvNode node, CancellationToken stop)
     {
+        var options = parts.Options;
         if (node.Opened.IsNew)
             return;
         var flags = new OwnFlags(options.Name, options.AdvertisePeer);
         while (!FenceRules.KnowsOwner(node.Status, flags))
-            await Task.Delay(_replayPoll, stop);
+            await Task.Delay(ReplayPoll, stop);
         var status = node.Status;
         if (!FenceRules.MayBeForeign(status, flags))
             return;
@@ -61,7 +62,7 @@ internal static class Bootstrap
         foreach (var member in status.Members.Where(member => !flags.IsAt(member)))
             survey.Add(member.Name, member.PeerUrls);
         var peers = await survey.AskAllAsync(stop);
-        if (NodeSetup.FenceOf(options).JudgeOwner(status, flags, peers) is { } fence)
+        if (NodeSetup.FenceOf(parts).JudgeOwner(status, flags, peers) is { } fence)
             throw new FencedException(fence, options.DataDirectory);
     }
 

@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using Google.Protobuf;
 using KvStore.Grpc.Client;
-using KvStore.Grpc.Server;
 using KvStore.Node;
 using KvStore.PeerTransport;
 using KvStore.Platform;
@@ -48,10 +47,7 @@ internal sealed class EmptyStart
         _founding = Bootstrap.FoundingPlan(options);
         _survey = PeerSurvey.OfInitialCluster(options);
         _survey.Request.AtOnce = options.AutoStart is null;
-        // A stranger's peers must not become witnesses of a founder's fence, which would then outlast its cause.
-        // With auto, any cluster may be the one to join, because a restore changes the cluster ID.
-        _survey.FollowsListOf = report =>
-            _state == InitialState.Auto || (_state == InitialState.New && report.Cluster == _founding?.Cluster.Value);
+        _survey.FollowsListOf = report => MayBeOwnCluster(report.Cluster);
         if (options.JoinsExistingCluster)
         {
             _state = InitialState.Existing;
@@ -60,7 +56,7 @@ internal sealed class EmptyStart
             _survey.TimeoutAfterData = options.ElectionTimeout / 2;
         }
 
-        _directory = NodeSetup.FenceOf(Options);
+        _directory = NodeSetup.FenceOf(parts);
         if (_founding is null || _directory.StoredWithoutLog is not { } fence || !FenceRules.Concerns(fence, _founding))
             return;
         foreach (var witness in fence.Witnesses)
@@ -93,16 +89,8 @@ internal sealed class EmptyStart
         }
     }
 
-    private Task<WebApplication> ListenAsync(CancellationToken stop)
-    {
-        var peer = new EmptyPeer(PeerCallNames.Report, Report, OnDialled);
-        var table = new GrpcServiceTable();
-        peer.Register(table);
-        var middleware = new GrpcMiddlewareOptions { Stopping = stop };
-        return PeerEndpoint.ListenAsync(_parts, pipeline =>
-            pipeline.UseGrpc(table, middleware).Run(peer.RefuseStreamAsync)
-        );
-    }
+    private Task<WebApplication> ListenAsync(CancellationToken stop) =>
+        PeerEndpoint.ListenAsync(_parts, new EmptyPeer(PeerCallNames.Report, Report, OnDialled), stop);
 
     private byte[] Report() =>
         new MemberReport
@@ -118,9 +106,15 @@ internal sealed class EmptyStart
     {
         Volatile.Write(ref _quietSince, Stopwatch.GetTimestamp());
         // A founding member is asked anyway, and may advertise its URLs in another spelling than --initial-cluster.
-        if (_founding is null || _founding.Members.All(founder => founder.Id != peer.From))
+        var isFounder = _founding is not null && _founding.Members.Any(founder => founder.Id == peer.From);
+        if (!isFounder && MayBeOwnCluster(peer.Cluster.Value))
             _survey.Add(name: "", peer.FromUrls);
     }
+
+    // A stranger's peers must not become witnesses of a founder's fence, which would then outlast its cause.
+    // With auto, any cluster may be the one to join, because a restore changes the cluster ID.
+    private bool MayBeOwnCluster(ulong cluster) =>
+        _state == InitialState.Auto || (_state == InitialState.New && cluster == _founding?.Cluster.Value);
 
     private async Task<BootstrapPlan> WaitForPlanAsync(Func<bool> hasLog, CancellationToken stop)
     {

@@ -7,8 +7,8 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// Answers health probes with "alive, but not ready" while no node exists yet: etcd's data is being converted, or a
-/// member without data waits.
+/// Answers health probes with "alive, but not ready" before the member takes part: etcd's data is being converted, or
+/// a member waits without data or behind a fence.
 /// </summary>
 internal sealed class StartProbes(
     ServerOptions options,
@@ -39,7 +39,7 @@ internal sealed class StartProbes(
     {
         Reason = reason;
         if (options.ListenMetrics.Count > 0)
-            _metrics = await ListenAsync(options.ListenMetrics, ClientListeners.MetricsUrls, speaksHttp2: true);
+            _metrics ??= await ListenAsync(options.ListenMetrics, ClientListeners.MetricsUrls, speaksHttp2: true);
     }
 
     /// <summary>

@@ -83,6 +83,9 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         _suspension = platform.Files.Exists(options.DiffersMarker) ? Suspension.ForOtherData : null;
     }
 
+    /// <summary>If true, even the only voter campaigns only after ticks, which a fenced member does not get.</summary>
+    public bool StartedFenced { get; init; }
+
     /// <summary>
     /// Call this once, before the lanes start. If this member is the only voter, it campaigns without waiting for an
     /// election timeout.
@@ -477,6 +480,8 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
 
     private void CampaignIfAlone()
     {
+        if (StartedFenced)
+            return;
         // Only a follower campaigns here. A candidate's election is already in progress, even while its vote is being
         // written to disk.
         var isLeaderless = _raft.Role == RaftRole.Follower && _raft.Leader.IsNone;

@@ -76,6 +76,7 @@ internal sealed class StatusPublisher
             Leader = raft.Leader,
             Term = raft.Term,
             LastIndex = raft.LastIndex,
+            LastTerm = raft.TermAt(raft.LastIndex) ?? Term.Zero,
             CommitIndex = raft.CommitIndex,
             CommitTerm = raft.CommitTerm,
             AppliedIndex = raft.AppliedIndex,

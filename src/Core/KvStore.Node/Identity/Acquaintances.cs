@@ -27,6 +27,7 @@ public sealed class Acquaintances
     private readonly Lineage _lineage;
     private readonly OpenedData _opened;
     private readonly ulong _run;
+    private readonly bool _hasFenceFallen;
 
     /// <summary>
     /// The peers admitted since this process started, with their applied index; null for an older release.
@@ -55,7 +56,8 @@ public sealed class Acquaintances
         _opened = opened;
         _run = NewId(prng);
         _own = opened.IsDescribedBy(stored) ? stored!.Clone() : Begin(opened, prng);
-        // A start gets this far only if a stored fence has fallen (see DirectoryFence).
+        // A member meets peers and stores this record only after its fence has fallen (see FencedLog).
+        _hasFenceFallen = _own.Fence is { Kind: FenceKind.WrongLog };
         _own.Fence = null;
         _lineage = new Lineage(_own.Lineage);
         // The file may be newer than the log, or left over from an earlier conversion of etcd's directory.
@@ -111,6 +113,8 @@ public sealed class Acquaintances
         || _own.RemovedWhenForced > 0
         || (_own.RestoredAt != 0 && !_own.Others.Any(static other => other.IsRestoredToo));
 
+    private bool MayBeInUse => _opened.HasHadLeader || HasKeys;
+
     /// <summary>A random ID, which is never 0.</summary>
     public static ulong NewId(Prng prng) => prng.Below(ulong.MaxValue) + 1;
 
@@ -142,7 +146,23 @@ public sealed class Acquaintances
             Members = { status.Members.Select(static member => member.ToRecord()) },
             Met = { met.Select(static other => other.Member) },
             Removed = { status.RemovedMembers.Select(static member => member.Value) },
+            Identity = Introduce(status),
+            LastTerm = status.LastTerm.Value,
+            LastIndex = status.LastIndex.Value,
         };
+    }
+
+    /// <summary>
+    /// True if a peer's answer shows that it has nothing against this member's log. Once the log has a history, an
+    /// emptied peer cannot speak for its former directory, whose disk may only be unmounted.
+    /// </summary>
+    public bool AgreesWith(MemberReport report, NodeStatus status)
+    {
+        if (report.Identity is not { } peer)
+            return report.Kind == MemberReport.Types.Kind.Empty && History == 0;
+        var isComparable = History == 0 || (SharesHistory(peer) && !_lineage.IsForgottenBy(peer.Lineage));
+        var verdict = Judge(new MemberId(peer.Member), peer, status);
+        return isComparable && verdict is PeerVerdict.Admitted or PeerVerdict.DirectoryIsOld;
     }
 
     public Introduction ToStore() => _own.Clone();
@@ -169,6 +189,7 @@ public sealed class Acquaintances
         introduction.Applied = status.AppliedIndex.Value;
         introduction.LogEnd = LogEnd(status);
         introduction.HasLeader = status.HasLeader;
+        introduction.Address = status.Find(status.Self) is { } self ? AskedPeer.AddressOf(self) : "";
         introduction.Lineage.Add(_own.Lineage.Clone());
         foreach (var known in _own.Others)
         {
@@ -205,7 +226,7 @@ public sealed class Acquaintances
         LearnHistory(status.History);
         RecordTerm(status);
         if (status.Quarantine is { } why)
-            FenceLog(why, status);
+            Raise(NewLogFence(FenceReasons.LogDiffers(_opened.Self, why), peer: null, status));
     }
 
     /// <summary>
@@ -216,7 +237,8 @@ public sealed class Acquaintances
     {
         Update(status);
         var verdict = Judge(from, peer, status);
-        FenceIfAtFault(verdict, peer, status);
+        if (peer is not null)
+            FenceIfAtFault(verdict, peer, status);
         if (verdict != PeerVerdict.OtherHistory)
             _foreign.Remove(from);
         else if (IsListed(status, from.Value))
@@ -259,11 +281,11 @@ public sealed class Acquaintances
     ///    6  it knows this member with another directory           OwnDirectoryIsNew if ours is at fault,
     ///                                                             otherwise OtherHistory
     ///    7  it belongs to another history or restore              OtherHistory
-    ///    8  it saw this member apply entries that our log lacks   OwnDirectoryIsOld
-    ///    9  this member knows it with another directory           DirectoryIsNew
-    ///   10  its introduction is brief, so it has no indexes       Admitted
-    ///   11  its log lacks entries that it applied in another run  DirectoryIsOld
-    ///   12  its committed log contradicts ours                    Branched
+    ///    8  its committed log contradicts ours                    Branched
+    ///    9  it saw this member apply entries that our log lacks   OwnDirectoryIsOld
+    ///   10  this member knows it with another directory           DirectoryIsNew
+    ///   11  its introduction is brief, so it has no indexes       Admitted
+    ///   12  its log lacks entries that it applied in another run  DirectoryIsOld
     ///   13  it is joining, and this member does not list it       NotYet
     ///   14  this member is joining, and the peer does not list it NotYet
     ///   15  only the peer has a history ID, and this member
@@ -305,8 +327,11 @@ public sealed class Acquaintances
         if (historiesDiffer || restoresDiffer || IsStrangerToRestore(peer, status))
             return PeerVerdict.OtherHistory;
 
-        var ownLogLacksEntries = ofUs?.Applied > LogEnd(status);
-        if (ownLogLacksEntries)
+        // An older copy that has committed entries of its own must not be taken for one that can be discarded.
+        if (SharesHistory(peer) && _lineage.HasBranchedFrom(peer.Lineage))
+            return PeerVerdict.Branched;
+
+        if (AppliedKnownTo(peer) > LogEnd(status))
             return PeerVerdict.OwnDirectoryIsOld;
 
         var peerDirectoryDiffers = IsAnother(known, peer.Directory) || LacksEtcdData(known, peer);
@@ -322,10 +347,6 @@ public sealed class Acquaintances
         var peerLogLacksEntries = known is not null && known.Run != peer.Run && known.Applied > peer.LogEnd;
         if (peerLogLacksEntries)
             return PeerVerdict.DirectoryIsOld;
-
-        // The length of its log no longer shows an older copy that has written more entries than it had lost.
-        if (SharesHistory(peer) && _lineage.HasBranchedFrom(peer.Lineage))
-            return PeerVerdict.Branched;
 
         // A joining peer may belong to another cluster with the same IDs. Its stream would stay open after it has
         // learned its history ID, and it could later depose this member's leader and overwrite this member's log.
@@ -478,23 +499,64 @@ public sealed class Acquaintances
             CountNewId();
     }
 
-    private void FenceIfAtFault(PeerVerdict verdict, Introduction? peer, NodeStatus status)
+    private void FenceIfAtFault(PeerVerdict verdict, Introduction peer, NodeStatus status)
     {
-        // Of two branches, only one that does not serve yields, and only to one that could overwrite it.
-        var isOvertaken = !status.HasLeader && peer is { HasLeader: true } && peer.Applied > status.CommitIndex.Value;
-        if (verdict == PeerVerdict.Branched && isOvertaken)
-            FenceLog(FenceReasons.Branched, status);
+        var self = _opened.Self;
         if (verdict == PeerVerdict.OwnDirectoryIsNew)
-            Raise(new Fence { Reason = FenceReasons.OtherDirectory(_opened.Self) });
-        if (verdict != PeerVerdict.OwnDirectoryIsOld)
-            return;
-        // The log may have grown since the start, with other entries than those that it lacks.
-        var needed = Math.Max(Find(peer!, _own.Member)!.Applied, status.LastIndex.Next.Value);
-        Raise(new Fence { Reason = FenceReasons.OlderCopy(_opened.Self), LogEnd = needed });
+        {
+            var fence = NewLogFence(FenceReasons.OtherDirectory(self), peer, status);
+            fence.Kind = MayBeInUse ? fence.Kind : FenceKind.BegunAgain;
+            fence.LogEnd = 0;
+            Raise(fence);
+        }
+        else if (verdict == PeerVerdict.OwnDirectoryIsOld && YieldsAsCopy(peer, status))
+        {
+            Raise(NewLogFence(FenceReasons.OlderCopy(self, status.NameOf(new MemberId(peer.Member))), peer, status));
+        }
+        else if (verdict == PeerVerdict.Branched && YieldsAsBranch(peer, status))
+        {
+            Raise(NewLogFence(FenceReasons.LogDiffers(self, FenceReasons.Branched), peer, status));
+        }
     }
 
-    private void FenceLog(string why, NodeStatus status) =>
-        Raise(new Fence { Reason = FenceReasons.LogDiffers(_opened.Self, why), LogEnd = status.LastIndex.Next.Value });
+    /// <summary>A peer that is not listed stops no member that works, or that all voters have just accepted.</summary>
+    private bool YieldsAsCopy(Introduction peer, NodeStatus status) =>
+        IsListed(status, peer.Member) || IsOutgrown(peer, status) || !(status.HasLeader || _hasFenceFallen);
+
+    /// <summary>A branch yields to a voter that knows it as a copy, or to a leader that could overwrite it.</summary>
+    private bool YieldsAsBranch(Introduction peer, NodeStatus status)
+    {
+        var isOlderCopy = AppliedKnownTo(peer) > LogEnd(status);
+        var isOvertaken = !status.HasLeader && peer.HasLeader && peer.Applied > status.CommitIndex.Value;
+        return isOvertaken || (isOlderCopy && (IsVoter(status, peer.Member) || IsOutgrown(peer, status)));
+    }
+
+    /// <summary>True if the peer's cluster works, and most of its members are no voters in this member's log.</summary>
+    private bool IsOutgrown(Introduction peer, NodeStatus status)
+    {
+        var others = peer.Others.Where(static other => other.IsListed).Select(static other => other.Member);
+        var members = others.Append(peer.Member).ToList();
+        var unknown = members.Count(member => !IsVoter(status, member));
+        return SharesHistory(peer) && peer.HasLeader && unknown > members.Count / 2;
+    }
+
+    private static int Voters(NodeStatus status) => status.Members.Count(static member => !member.IsLearner);
+
+    private Fence NewLogFence(string reason, Introduction? peer, NodeStatus status)
+    {
+        var isOutgrown = peer is not null && IsOutgrown(peer, status);
+        var fence = new Fence { Kind = isOutgrown ? FenceKind.Outgrown : FenceKind.WrongLog, Reason = reason };
+        fence.Applied = peer is null ? 0 : AppliedKnownTo(peer);
+        if (peer is { Address: not "" })
+            fence.Witnesses.Add(peer.Address);
+        // A longer log is another log only if no lane can still hold entries for this one.
+        var mayGrow = _heard.Count > 0 || Voters(status) < 2;
+        if (!mayGrow)
+            fence.LogEnd = Math.Max(fence.Applied, status.LastIndex.Next.Value);
+        return fence;
+    }
+
+    private ulong AppliedKnownTo(Introduction peer) => Find(peer, _own.Member)?.Applied ?? 0;
 
     private void Raise(Fence fence)
     {
@@ -518,8 +580,7 @@ public sealed class Acquaintances
         var isAlone = History != 0 && _own.Others.Count == 0;
         // The peer may be a stranger. Data that clients may have used yields to it in only one case: the emptied
         // founder of a cluster that has grown serves alone, while that cluster works.
-        var mayBeInUse = _opened.HasHadLeader || HasKeys;
-        return mayBeInUse ? isAlone && peer.HasLeader : isAlone || History == 0;
+        return MayBeInUse ? isAlone && peer.HasLeader : isAlone || History == 0;
     }
 
     /// <summary>OtherCluster counts too, because a restore with a new token gives the cluster another ID.</summary>
@@ -534,7 +595,7 @@ public sealed class Acquaintances
     /// <summary>True if some voters are against this member, and the other voters are no majority.</summary>
     private static bool BlocksMajority(NodeStatus status, Func<MemberId, bool> isAgainst)
     {
-        var voters = status.Members.Count(static member => !member.IsLearner);
+        var voters = Voters(status);
         var against = status.Members.Count(member => !member.IsLearner && isAgainst(member.Id));
         return against > 0 && voters - against <= voters / 2;
     }
@@ -672,38 +733,16 @@ public sealed class Acquaintances
         return introduction.Others[^1];
     }
 
-    private static Acquaintance? Find(Introduction introduction, ulong member)
-    {
-        foreach (var other in introduction.Others)
-        {
-            if (other.Member == member)
-                return other;
-        }
+    private static Acquaintance? Find(Introduction introduction, ulong member) =>
+        introduction.Others.FirstOrDefault(other => other.Member == member);
 
-        return null;
-    }
+    private static bool IsListed(NodeStatus status, ulong member) => status.Find(new MemberId(member)) is not null;
 
-    private static bool IsListed(NodeStatus status, ulong member)
-    {
-        foreach (var listed in status.Members)
-        {
-            if (listed.Id.Value == member)
-                return true;
-        }
+    private static bool IsVoter(NodeStatus status, ulong member) =>
+        status.Find(new MemberId(member)) is { IsLearner: false };
 
-        return false;
-    }
-
-    private static bool IsRemoved(NodeStatus status, ulong member)
-    {
-        foreach (var removed in status.RemovedMembers)
-        {
-            if (removed.Value == member)
-                return true;
-        }
-
-        return false;
-    }
+    private static bool IsRemoved(NodeStatus status, ulong member) =>
+        status.RemovedMembers.Contains(new MemberId(member));
 }
 
 public enum PeerVerdict

@@ -1,6 +1,7 @@
 using System.Linq;
 using KvStore.Primitives;
 using KvStore.Protocol.Starts;
+using KvStore.StateMachine;
 using Kind = KvStore.Protocol.Starts.MemberReport.Types.Kind;
 
 namespace KvStore.Node;
@@ -19,6 +20,8 @@ public sealed record AskedPeer(string Name, IReadOnlyList<string> Urls, MemberRe
     public Kind Kind => Report.Kind;
 
     public bool HasLog => Kind is not (Kind.Silent or Kind.Empty or Kind.Etcd);
+
+    public static string AddressOf(Member member) => string.Join(',', MemberIdentity.Ordered(member.PeerUrls));
 
     /// <summary>True if the peer knows that the member has had a data directory, or that its ID is used up.</summary>
     public bool KnowsThatItRan(MemberId member) =>

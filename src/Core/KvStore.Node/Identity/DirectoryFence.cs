@@ -1,4 +1,5 @@
 using KvStore.Platform;
+using KvStore.Primitives;
 using KvStore.Protocol.Identities;
 
 namespace KvStore.Node;
@@ -23,8 +24,18 @@ public sealed class DirectoryFence(IFileSystem files, NodeOptions options)
     }
 
     /// <summary>Replaces the fence of a directory with a log if the peers have removed its member.</summary>
-    public Fence? JudgeRemoval(IReadOnlyList<AskedPeer> peers) =>
-        Judge(_withLog, stored => FenceRules.OfRemoved(stored, peers));
+    public StartDecision? JudgeRemoval(IReadOnlyList<AskedPeer> peers) =>
+        Judge(_withLog, stored => FenceRules.OfRemoved(stored, peers)) is { } removal
+            ? new StartDecision.Refuse(removal.Reason, IsRemoved: true)
+            : null;
+
+    /// <summary>For a node that has started fenced, and has replayed its log.</summary>
+    public FencedLog Open(KvNode node, Prng prng)
+    {
+        var stored = _withLog.Read()!;
+        var known = new Acquaintances(stored, node.Opened, prng);
+        return new FencedLog(stored.Fence, known, node.Status, options.DataDirectory);
+    }
 
     /// <inheritdoc cref="FenceRules.OfOwner"/>
     public Fence? JudgeOwner(NodeStatus status, OwnFlags flags, IReadOnlyList<AskedPeer> peers) =>

@@ -16,8 +16,8 @@ internal static class FenceReasons
         // Lifting the fence would not undo a removal.
         if (fence.IsRemoved)
             return fence.Reason;
-        return $"{fence.Reason}. The directory stays fenced until then. To use it nevertheless, which can lose acknowledged "
-            + $"writes, stop the members that object, and run \"kvctl member trust --data-dir {directory}\"";
+        return $"{fence.Reason}. The directory stays fenced while a member may object. If those members are gone for good, "
+            + $"stop this one, and run \"kvctl member trust --data-dir {directory}\", which can lose acknowledged writes";
     }
 
     public static string DataIsGone(MemberId self, string directory) =>
@@ -30,21 +30,26 @@ internal static class FenceReasons
 
     public static string OtherCluster(AskedPeer peer, ClusterId own) =>
         $"cluster ID mismatch: {peer.Name} at {peer.Address} has the data of cluster {new ClusterId(peer.Report.Cluster)}, "
-        + $"so this member does not found cluster {own} beside it; to join, add the member with \"kvctl member add\" and "
+        + $"so this member does not found cluster {own} until that member is replaced; to join, add the member with \"kvctl member add\" and "
         + "start it with the settings that this prints; otherwise check its mount and --initial-cluster";
 
     public static string OtherDirectory(MemberId self) =>
         $"member {self} has already been bootstrapped with another data directory: "
         + $"put that one back (is its disk mounted?), or {Remedies.Rejoin}";
 
-    public static string OlderCopy(MemberId self) =>
-        $"the data directory of member {self} is an older copy that lacks acknowledged entries: "
-        + $"put the newest one back, or {Remedies.Rejoin}";
+    public static string OlderCopy(MemberId self, string witness) =>
+        $"the data directory of member {self} is an older copy that lacks acknowledged entries, as {witness} knows. Keep the "
+        + "copy, which may have writes of its own, and put the newest one back or replace the member. "
+        + ContinueWith(witness);
+
+    public static string ContinueWith(string member) =>
+        $"If the other members have no majority, stop all, and run \"kvctl member recover\" for {member}, "
+        + "unless --dry-run shows newer data on another member";
 
     public static string LogDiffers(MemberId self, string why) =>
         $"the log of member {self} does not match the cluster's ({why}). Keep its data directory, which may have writes "
-        + "that no other member has. To continue with the cluster's data, replace that member. To continue with that "
-        + "member's data, stop all, and run \"kvctl member recover\" for it (--dry-run shows what each has)";
+        + "that no other member has. If the other members serve, replace that member. If they have no majority, stop all, "
+        + "and run \"kvctl member recover\" for the member whose data you want (--dry-run shows what each has)";
 
     public static string Swapped(Member owner, MemberId described, string name) =>
         $"the data directory belongs to member {owner.Id} ({owner.Name}), but the flags describe member {described} ({name}); "

@@ -24,9 +24,10 @@ public static class FenceRules
     {
         var peers = start.Peers;
         var earlier = stored is not null && Concerns(stored, plan) ? stored : new Fence();
-        Fence Raise(string reason, ulong member, IEnumerable<AskedPeer> witnesses) =>
+        Fence Raise(FenceKind kind, string reason, ulong member, IEnumerable<AskedPeer> witnesses) =>
             new()
             {
+                Kind = kind,
                 Reason = reason,
                 Member = member,
                 Cluster = start.Founding?.Cluster.Value ?? 0,
@@ -35,11 +36,21 @@ public static class FenceRules
 
         // Any member may hold writes that this ID has acknowledged (C8), so all are witnesses.
         if (peers.Any(peer => peer.KnowsThatItRan(plan.Self)))
-            return Raise(FenceReasons.DataIsGone(plan.Self, start.DataDirectory), plan.Self.Value, peers);
+            return Raise(
+                FenceKind.DataIsGone,
+                FenceReasons.DataIsGone(plan.Self, start.DataDirectory),
+                plan.Self.Value,
+                peers
+            );
 
         var etcd = peers.Where(static peer => peer.Kind == Kind.Etcd).ToList();
         if (etcd.Count > 0)
-            return Raise(FenceReasons.EtcdRuns(etcd[0], start.DataDirectory), earlier.Member, etcd);
+            return Raise(
+                FenceKind.DataIsGone,
+                FenceReasons.EtcdRuns(etcd[0], start.DataDirectory),
+                earlier.Member,
+                etcd
+            );
 
         // A stranger at one address does not keep a member that has never run from a cluster that exists already.
         var withData = peers.Where(HasData).ToList();
@@ -47,7 +58,12 @@ public static class FenceRules
         if (clusterExists && earlier.Member == 0)
             return null;
         if (!clusterExists && withData.Count > 0)
-            return Raise(FenceReasons.OtherCluster(withData[0], plan.Cluster), earlier.Member, withData);
+            return Raise(
+                FenceKind.OtherCluster,
+                FenceReasons.OtherCluster(withData[0], plan.Cluster),
+                earlier.Member,
+                withData
+            );
 
         var answering = peers.Where(static peer => peer.Kind != Kind.Silent).Select(static peer => peer.Address);
         return earlier.Witnesses.Except(answering).Any() ? earlier : null;
@@ -59,10 +75,12 @@ public static class FenceRules
 
     /// <summary>
     /// Judges a log that was just opened. The right directory has no fence, but with --wal-dir the right log can also
-    /// return alone. <see cref="OfOwner"/> judges a fence with a name.
+    /// return alone. <see cref="OfOwner"/> judges another member's directory.
     /// </summary>
     public static Fence? OfLog(OpenedData opened, Fence? stored) =>
-        stored is { Name: "" } && (stored.LogEnd == 0 || opened.LogEnd.Value < stored.LogEnd) ? stored : null;
+        stored is { Kind: not FenceKind.OtherOwner } && (stored.LogEnd == 0 || opened.LogEnd.Value < stored.LogEnd)
+            ? stored
+            : null;
 
     /// <summary>
     /// True if enough of the log is replayed for <see cref="MayBeForeign"/>. A member that its store already describes
@@ -70,7 +88,7 @@ public static class FenceRules
     /// </summary>
     public static bool KnowsOwner(NodeStatus status, OwnFlags flags)
     {
-        if (status.IsRemoved || status.AppliedIndex >= status.CommitIndex)
+        if (status.HasReplayed)
             return true;
         return OwnerOf(status) is { } owner && (flags.IsAt(owner) || HasOnlyMoved(status, flags));
     }
@@ -91,6 +109,14 @@ public static class FenceRules
     {
         if (!MayBeForeign(status, flags))
             return null;
+        Fence Raise(string reason) =>
+            new()
+            {
+                Kind = FenceKind.OtherOwner,
+                Reason = reason,
+                Name = flags.Name,
+            };
+
         var owner = OwnerOf(status)!;
         var ofCluster = peers.Where(peer => peer.HasLog && peer.Report.Cluster == status.Cluster.Value).ToList();
         // The cluster may have given the address to this member while it was down.
@@ -100,9 +126,9 @@ public static class FenceRules
         if (members.Any(member => member.Id == owner.Id && flags.IsAt(member)))
             return null;
         if (members.FirstOrDefault(flags.Describes) is { } described)
-            return new Fence { Reason = FenceReasons.Swapped(owner, described.Id, flags.Name), Name = flags.Name };
+            return Raise(FenceReasons.Swapped(owner, described.Id, flags.Name));
         if (ofCluster.Find(peer => peer.Report.Member == owner.Id.Value) is { } original)
-            return new Fence { Reason = FenceReasons.Cloned(owner, original), Name = flags.Name };
+            return Raise(FenceReasons.Cloned(owner, original));
         return stored?.Name == flags.Name ? stored : null;
     }
 
@@ -110,7 +136,13 @@ public static class FenceRules
     public static Fence? OfRemoved(Introduction own, IReadOnlyList<AskedPeer> peers) =>
         IsRemoved(new MemberId(own.Member), own.History, peers) ? NewRemoval() : null;
 
-    internal static Fence NewRemoval() => new() { Reason = FenceReasons.Removed, IsRemoved = true };
+    internal static Fence NewRemoval() =>
+        new()
+        {
+            Kind = FenceKind.Removed,
+            Reason = FenceReasons.Removed,
+            IsRemoved = true,
+        };
 
     /// <summary>
     /// True if a peer has removed the member, and none still lists it. Only the directory's own history counts, unless
@@ -127,8 +159,7 @@ public static class FenceRules
     private static bool HasData(AskedPeer peer) =>
         peer.Kind == Kind.HasData || peer.Report.Members.Any(static member => member.ClientUrls.Count > 0);
 
-    private static Member? OwnerOf(NodeStatus status) =>
-        status.Members.FirstOrDefault(member => member.Id == status.Self);
+    private static Member? OwnerOf(NodeStatus status) => status.Find(status.Self);
 }
 
 /// <summary>Who a process is according to --name and --initial-advertise-peer-urls.</summary>

@@ -42,11 +42,27 @@ public sealed class IdentityFile(IFileSystem files, NodeOptions options)
             bytes.Length > SumBytes
             && Crc32C.Of(bytes[..^SumBytes]) == BinaryPrimitives.ReadUInt32LittleEndian(bytes[^SumBytes..])
         )
-            return Introduction.Parser.ParseFrom(bytes[..^SumBytes]);
+            return WithFenceKind(Introduction.Parser.ParseFrom(bytes[..^SumBytes]));
         throw new StorageException(
             StorageFailure.Corrupt,
             $"{Path}: the file is damaged: its checksum does not match; {Remedies.Rejoin}"
         );
+    }
+
+    /// <summary>An older release shows the kind of a fence only by the fields that it sets.</summary>
+    private static Introduction WithFenceKind(Introduction stored)
+    {
+        if (stored.Fence is not { Kind: FenceKind.Unspecified } fence)
+            return stored;
+        fence.Kind = fence switch
+        {
+            { IsRemoved: true } => FenceKind.Removed,
+            { Name: not "" } => FenceKind.OtherOwner,
+            { Witnesses.Count: > 0 } => FenceKind.DataIsGone,
+            { LogEnd: 0 } when stored.IsFounded => FenceKind.BegunAgain,
+            _ => FenceKind.WrongLog,
+        };
+        return stored;
     }
 
     public static byte[] Encode(Introduction known)

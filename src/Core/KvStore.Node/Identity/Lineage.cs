@@ -19,6 +19,10 @@ internal sealed class Lineage(IList<CommittedTerm> terms)
     /// </summary>
     public bool HasBranchedFrom(IList<CommittedTerm> others) => EndsApart(terms, others) || EndsApart(others, terms);
 
+    /// <summary>True if a peer's lineage begins after this one ends, so that a branch might not show.</summary>
+    public bool IsForgottenBy(IList<CommittedTerm> others) =>
+        terms is [.., var newest] && others is [var oldest, ..] && newest.Term < oldest.Term;
+
     /// <summary>Records a term of the member's own log. True if the term or its leader was unknown.</summary>
     public bool Record(CommittedTerm own)
     {

@@ -4,13 +4,13 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node;
 
-/// <summary>What a member without data does next.</summary>
+/// <summary>What a member without data, or with a fenced log, does next.</summary>
 public abstract record StartDecision
 {
     /// <summary>Must be on disk before the process acts on the decision.</summary>
     public Fence? Fence { get; init; }
 
-    /// <summary>Creates the member's log, under an ID that has never run.</summary>
+    /// <summary>Takes part. A member without data creates its log, under an ID that has never run.</summary>
     public sealed record Start(BootstrapPlan Plan) : StartDecision;
 
     /// <summary>Asks the leader to replace the old member, which is none if it was removed already.</summary>

@@ -60,8 +60,11 @@ public static class StartRules
 
         // Members that were emptied one by one are each other's witnesses. If they exited, none would get an answer.
         var hasCompany = facts.Peers.Any(peer => peer.Report.Cluster == fence.Cluster);
-        if (facts.State == InitialState.New && !isRaisedNow && hasCompany)
-            return new Wait($"{WaitReasons.SilentWitnesses(facts.Peers)}. Earlier: {reason}");
+        var silent = facts.Peers.Where(static peer => peer.Kind == Kind.Silent).Select(static peer => peer.Name);
+        // Another cluster may be about to be replaced member by member, with no supervisor to restart this process.
+        var waits = fence.Kind == FenceKind.OtherCluster || (hasCompany && !isRaisedNow);
+        if (facts.State == InitialState.New && waits)
+            return new Wait(isRaisedNow ? reason : $"{WaitReasons.SilentWitnesses(silent)}. Earlier: {reason}");
         return FenceRules.IsRemoved(new MemberId(fence.Member), history: 0, facts.Peers)
             ? new Refuse(FenceReasons.Removed, IsRemoved: true)
             : new Refuse(reason);

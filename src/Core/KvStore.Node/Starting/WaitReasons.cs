@@ -5,7 +5,7 @@ using Kind = KvStore.Protocol.Starts.MemberReport.Types.Kind;
 
 namespace KvStore.Node;
 
-/// <summary>Why a member without data waits, and the way out. The log and the health checks show these texts.</summary>
+/// <summary>Why a starting member waits, and the way out. The log and the health checks show these texts.</summary>
 public static class WaitReasons
 {
     public const string Asking = "it is asking the other members";
@@ -43,8 +43,11 @@ public static class WaitReasons
             + aboutFounding;
     }
 
-    public static string SilentWitnesses(IEnumerable<AskedPeer> peers) =>
-        $"no member objects now, but these may have data, so start them: {Names(peers.Where(static peer => peer.Kind == Kind.Silent))}";
+    public static string SilentWitnesses(IEnumerable<string> names) =>
+        $"no member objects now, but these may have data, so start them: {Join(names)}";
+
+    public static string NewerLog(string member) =>
+        $"{member} has entries that a majority still lacks. {FenceReasons.ContinueWith(member)}";
 
     public static string SeveralClusters(IEnumerable<AskedPeer> peers) =>
         $"the members {Names(peers)} do not all belong to one cluster; stop those whose data you do not want";
