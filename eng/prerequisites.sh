@@ -197,6 +197,48 @@ need_kubernetes() {
     say "those tests will fail: install micromamba, or put kubectl, kube-apiserver, kube-controller-manager and kube-scheduler into .cache/kubernetes/bin"
 }
 
+# Patroni compares terms from 4.0.6 on, so it is unpacked from Debian 13. It runs with this machine's Python.
+# PostgreSQL comes from conda-forge, because Debian's package would start a service.
+need_patroni() {
+  local state="$CACHE/patroni.apt" options
+  local packages=(python3-{dateutil,etcd,psutil,psycopg2,yaml})
+  command -v apt-get >/dev/null 2>&1 || die "Patroni comes from Debian's archive, so this command needs Debian's apt"
+  /usr/bin/python3 -c 'import dateutil, etcd, psutil, psycopg2, yaml' 2>/dev/null ||
+    install_packages "to run Patroni" "${packages[@]}" || die "install ${packages[*]}, then run this command again"
+  if [ ! -x "$CACHE/postgresql/bin/postgres" ]; then
+    say "fetching PostgreSQL"
+    micromamba create -y -q -p "$CACHE/postgresql" -c conda-forge postgresql=17 >/dev/null ||
+      die "install micromamba, or put PostgreSQL's programs into .cache/postgresql/bin"
+  fi
+  [ ! -x "$CACHE/patroni/usr/bin/patroni" ] || return 0
+  say "fetching Patroni"
+  options=$(private_apt "$state" <<<"$(debian_archives | sed -n '1s/ .*//p') trixie")
+  # shellcheck disable=SC2086
+  apt-get -qq $options update
+  unpack_debian "$CACHE/patroni" "$options" patroni || die "patroni could not be downloaded"
+  rm -rf "$state"
+}
+
+need_etcd3_package() {
+  need_program npm "to run the Node.js package etcd3"
+  npm --prefix tests/KvStore.Archive.Tests/Applications/node ci --no-audit --no-fund >/dev/null ||
+    die "the Node.js package etcd3 could not be installed"
+}
+
+# Builds the server of release 0.2.1812 from this clone's history, unless KVSTORE_EARLIER_DIR has another server.
+need_earlier_release() {
+  local commit=b39408a8 source="$CACHE/earlier.source" log="$CACHE/earlier.log"
+  [ -z "${KVSTORE_EARLIER_DIR:-}" ] && [ ! -x "$CACHE/earlier/kvstore" ] || return 0
+  say "building the earlier release"
+  rm -rf "$source"
+  git clone -q --no-checkout . "$source" && git -C "$source" checkout -q "$commit" ||
+    die "this clone lacks the commit $commit; set KVSTORE_EARLIER_DIR to the folder of an earlier kvstore"
+  sdk build "$source/src/Apps/KvStore.Server" -p:RunAnalyzers=false >"$log" 2>&1 ||
+    die "the earlier release could not be built; .cache/earlier.log says why"
+  mv -T "$source/src/Apps/KvStore.Server/bin/$CONFIGURATION/net10.0" "$CACHE/earlier"
+  rm -rf "$source"
+}
+
 # A real S3 server, for the tests of the archive. Debian has no package of it; conda-forge has.
 need_minio() {
   [ ! -x "${KVSTORE_MINIO_DIR:-$CACHE/minio/bin}/minio" ] || return 0

@@ -38,6 +38,7 @@ partitions     Client   PartitionTests KVSTORE_PARTITION_SECONDS=60
 lost-cluster   Archive  LostClusterTests KVSTORE_ARCHIVE_ROUNDS=10
 outage         Archive  OutageTests KVSTORE_OUTAGE_SECONDS=300
 kubernetes     Archive  KubernetesRevertTests,KubernetesDecodingTests KVSTORE_KUBERNETES=1
+applications   Archive  ApplicationSoakTests KVSTORE_KUBERNETES=1
 takeovers      Interop  TakeoverUnderLoadTests,LongTakeoverComparisonTests KVSTORE_TAKEOVERS=20
 takeover-size  Interop  TakeoverUnderLoadTests KVSTORE_TAKEOVER_MB=200
 export         Interop  LargeExportTests KVSTORE_EXPORT_KEYS=1000000
@@ -77,6 +78,7 @@ soak() {
   if [[ "${runs[*]}" =~ \ (Server|Ctl|Load|Client|Archive|Interop|Faults)\  ]]; then need_peers; both_fast; fi
   [[ "${runs[*]}" != *\ Faults\ * ]] || need_fault_tools
   [[ "${runs[*]}" != *KVSTORE_KUBERNETES=* ]] || need_kubernetes
+  if [[ "${runs[*]}" = *ApplicationSoakTests* ]]; then need_patroni; need_etcd3_package; need_earlier_release; fi
   export KVSTORE_SEED=$seed
   mkdir -p "$CACHE/soak"
   for line in "${runs[@]}"; do

@@ -235,12 +235,14 @@ choose_survivor() {
     [[ "$report" =~ $facts ]] && ranks+="$n ${BASH_REMATCH[*]:1}"$'\n' || doubt="it is unknown how new the data of $SET-$n is"
   done
   [ -n "$ranks$doubt" ] || die "no volume has a member's data; restore a snapshot"
-  # Terms and indexes begin anew at a restore or recovery. Data from before one has a lower revision.
-  local cluster revision other_cluster other_revision ahead=''
+  # Data from before a restore or recovery may have writes that later data lacks. The term leaps there, by 1,000 for each
+  # second on the clock. With earlier releases the term began anew, and only the revision rose.
+  local cluster term revision other_cluster other_term other_revision ahead='' leap=1000
   ranks=$(sort -k3,3nr -k4,4nr <<<"$ranks")
-  read -r survivor cluster _ _ revision <<<"$ranks"
-  while read -r n other_cluster _ _ other_revision; do
-    [ "$other_cluster" = "$cluster" ] && [ "$other_revision" -le "$revision" ] || doubt="$SET-$n may have writes that $SET-$survivor lacks"
+  read -r survivor cluster term _ revision <<<"$ranks"
+  while read -r n other_cluster other_term _ other_revision; do
+    [ "$other_cluster" = "$cluster" ] && [ "$other_revision" -le "$revision" ] && [ $((term - other_term)) -lt $leap ] ||
+      doubt="$SET-$n may have writes that $SET-$survivor lacks"
     # A fenced volume can be the newest, because older copies go on serving until they meet a member that knows better.
     [[ "$n" = "$survivor" || "$fenced" != *" $survivor "* ]] || doubt="$SET-$survivor is fenced, so $SET-$n may have writes that it lacks"
     # The survivor may be a second older copy, which has not met that member.

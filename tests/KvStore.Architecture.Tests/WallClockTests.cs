@@ -12,6 +12,7 @@ public sealed partial class WallClockTests
     private static readonly Dictionary<string, string> _explained = new(StringComparer.Ordinal)
     {
         ["MemberArchive.cs"] = "the dates of archived changes",
+        ["NodeSetup.cs"] = "the first term of a forced cluster is made from the date",
         ["FileArchiveStore.cs"] = "the age of files that a crash has left",
         ["AuditLine.cs"] = "a date that is written",
         ["AuditQueue.cs"] = "a date that is written",

@@ -214,6 +214,11 @@ class PlanTests(unittest.TestCase):
         self.refuses("the members have 2", membership.plan_add, host(1, version="2"), bare(2), members=[1], kvstore_new="m2")
         self.assertEqual(self.plan(membership.plan_add, host(1, restored=["key"]), bare(2), members=[1], kvstore_new="m2")["restored"], ["key"])
 
+    def test_restore_passes_on_the_revision_that_clients_saw(self):
+        site = StandIn(self.folder, [host(1)], kvstore_backup="a.db", kvstore_above=1798761600000000)
+        backups.plan_restore(site)
+        self.assertIn(("snapshot", "bump", site.path("kvstore_backup"), "--above", "1798761600000000"), site.calls)
+
     def test_restore_is_repeated_only_where_nothing_can_be_lost(self):
         def restore(*hosts, **variables):
             return self.plan(backups.plan_restore, *hosts, kvstore_backup="a.db", **variables)

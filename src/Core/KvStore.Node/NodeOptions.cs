@@ -28,6 +28,12 @@ public sealed record NodeOptions
     /// </summary>
     public bool ForcesNewCluster { get; init; }
 
+    /// <summary>
+    /// A forced cluster begins in this term or a higher one, because the removed members may have reached terms that
+    /// this member has not heard of (see <see cref="RestoreClock"/>).
+    /// </summary>
+    public Term ForcedTermMin { get; init; }
+
     // Time
 
     /// <summary>

@@ -151,6 +151,8 @@ public readonly record struct Term(ulong Value) : IComparable<Term>
 
     public Term Next => new(Value + 1);
 
+    public static Term Max(Term left, Term right) => left > right ? left : right;
+
     public int CompareTo(Term other) => Value.CompareTo(other.Value);
 
     public static bool operator <(Term left, Term right) => left.Value < right.Value;

@@ -70,7 +70,7 @@ public sealed partial class ArchiveManualTests : IDisposable
         await RunAsync("snapshot");
         (await Kvctl.Plain.RunAsync("snapshot", "status", _folder.Combine("latest.db"), "-w", "json"))
             .Output.Should()
-            .MatchRegex("\"revision\":[0-9]{16},");
+            .MatchRegex("\"revision\":[0-9]{13,14},");
 
         _variables["MEMBER"] = "m1";
         var same = HistoryLine(await RunAsync("restore-first"));

@@ -147,7 +147,7 @@ public sealed class KubernetesDecodingTests
             )}}"}]} }]}]
             """
         );
-        var kubernetes = new LocalKubernetes(member);
+        var kubernetes = new LocalKubernetes(member.Folder, member.Server.Endpoint);
         try
         {
             // Kubernetes stores a DeviceClass in an API version that it does not serve by default.

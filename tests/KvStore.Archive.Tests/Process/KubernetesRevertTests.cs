@@ -24,7 +24,7 @@ public sealed class KubernetesRevertTests
         LocalKubernetes.SkipUnlessAskedFor();
         await using var member = new ArchivingMember { Flags = [] };
         await member.InitializeAsync();
-        using var kubernetes = new LocalKubernetes(member);
+        using var kubernetes = new LocalKubernetes(member.Folder, member.Server.Endpoint);
         await kubernetes.StartAsync();
         using var controllers = kubernetes.Start(
             "kube-controller-manager",

@@ -3,10 +3,10 @@ using KvStore.Testing;
 namespace KvStore.Archive.Tests;
 
 /// <summary>
-/// Kubernetes' own API server on loopback, which stores its objects in a member. Its programs run in the member's
-/// folder.
+/// Kubernetes' own API server on loopback, which stores its objects at the given endpoints. Its programs run in the
+/// given folder.
 /// </summary>
-internal sealed class LocalKubernetes(ArchivingMember member) : IDisposable
+internal sealed class LocalKubernetes(TestFolder folder, params string[] endpoints) : IDisposable
 {
     private static readonly string _programs = Path.Combine(Checkout.Root, ".cache/kubernetes/bin");
 
@@ -20,11 +20,11 @@ internal sealed class LocalKubernetes(ArchivingMember member) : IDisposable
 
     public async Task StartAsync(params string[] flags)
     {
-        var port = await WriteConfigurationAsync(member.Folder);
+        var port = await WriteConfigurationAsync();
         _api = Start(
             "kube-apiserver",
             [
-                "--etcd-servers=http://" + member.Server.Endpoint,
+                "--etcd-servers=" + string.Join(',', endpoints.Select(static endpoint => "http://" + endpoint)),
                 "--bind-address=127.0.0.1",
                 "--advertise-address=127.0.0.1",
                 $"--secure-port={port}",
@@ -47,7 +47,7 @@ internal sealed class LocalKubernetes(ArchivingMember member) : IDisposable
     }
 
     public ChildProcess Start(string program, params string[] words) =>
-        ChildProcess.Start(Path.Combine(_programs, program), words, folder: member.Folder.Path);
+        ChildProcess.Start(Path.Combine(_programs, program), words, folder: folder.Path);
 
     public ChildProcess Kubectl(string words) =>
         Start("kubectl", ["--kubeconfig=kubeconfig", "--cache-dir=cache", .. words.Split(' ')]);
@@ -72,7 +72,7 @@ internal sealed class LocalKubernetes(ArchivingMember member) : IDisposable
         return new ProcessResult(kubectl.ExitCode, kubectl.Output, kubectl.Errors);
     }
 
-    private static async Task<int> WriteConfigurationAsync(TestFolder folder)
+    private async Task<int> WriteConfigurationAsync()
     {
         await TestCertificates.MakeAsync(folder.Path, "ca");
         await TestCertificates.MakeAsync(folder.Path, "member", "api", "127.0.0.1");

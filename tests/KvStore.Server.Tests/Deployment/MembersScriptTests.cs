@@ -45,6 +45,8 @@ public sealed class MembersScriptTests : IDisposable
     [InlineData("'has a 9 20 5' 'has a 10 19 5' empty", "chose 1")]
     [InlineData("'has a 2 9 5' recovered empty", "chose 1")]
     [InlineData("'has a 9 90 50' 'has a 2 9 1000' empty", "kvstore-1 may have writes that kvstore-0 lacks")]
+    [InlineData("'has a 9 90 50' 'has a 63072000001 9 1000' empty", "kvstore-0 may have writes that kvstore-1 lacks")]
+    [InlineData("'has a 63072000001 9 1000' 'has a 63072000002 10 1000' empty", "chose 1")]
     [InlineData("'has a 9 90 50' 'has b 2 9 5' empty", "kvstore-1 may have writes that kvstore-0 lacks")]
     [InlineData("'has a 2 9 5' damaged empty", "members.sh recover POD")]
     [InlineData("damaged empty empty", "members.sh recover POD")]

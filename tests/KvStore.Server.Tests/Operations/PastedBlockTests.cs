@@ -55,7 +55,7 @@ public sealed partial class PastedBlockTests
     public Task BlockForKubeadm_WhenACommandFails_StopsAndFails(string name) =>
         FailEachCommandAsync(
             BlocksOf("docs/operate/kubeadm.md")[name].Single(),
-            "flag() { :; }; grep() { :; }; ls() { false; }; K=. DATA=data NOW=1 CLUSTER=c"
+            "flag() { :; }; grep() { :; }; ls() { false; }; K=. DATA=data BUMP=1 CLUSTER=c"
         );
 
     [Theory]

@@ -40,7 +40,9 @@ internal sealed class DataReplacement
 
     public DataDirectory Finish(BootstrapPlan plan, Func<IOrderedStore, Revision> fill)
     {
-        SnapshotRestore.Run(_new.Disk, _new.Stores, NoTrace.Instance, fill, plan, _options);
+        // Real members take their first term from their clocks, so each member gets another term here.
+        var term = Term.Max(plan.TermMin, new Term(plan.Self.Value % 1000));
+        SnapshotRestore.Run(_new.Disk, _new.Stores, NoTrace.Instance, fill, plan with { TermMin = term }, _options);
         WaitingChanges.CarryTo(_options);
         _new.Disk.DeleteDirectory(_old.DataDirectory);
         _new.Disk.SyncDirectory("/");

@@ -77,7 +77,7 @@ def plan_restore(site: Site) -> dict[str, Any]:
     hosts = list(site.hosts.values())
     site.check_machines(hosts, unfinished="restore")
     file = site.path("kvstore_backup")
-    bump = int(site.kvctl("snapshot", "bump", file))
+    bump = int(site.kvctl("snapshot", "bump", file, "--above", site.text("kvstore_above", "0")))
     key = f"{_hash_of(file)} {site.text('kvstore_again', '')}".strip()
     plan = site.new_plan(key=key, backup=str(file), install=[], prepare=[], is_due=False)
     if any(host.has_data and key in host.found.restored for host in hosts):

@@ -11,7 +11,7 @@ internal static class SnapshotCommands
             {
                 new CtlCommand(
                     "bump",
-                    "Prints a --bump-revision that is above those of all earlier restores (KvStore only)",
+                    "Prints a --bump-revision that raises the revision by the clock (KvStore only)",
                     "<filename>"
                 )
                 {
@@ -20,7 +20,7 @@ internal static class SnapshotCommands
                             Flag.Unsigned(
                                 "--above",
                                 "0",
-                                "A revision that the new one must be above, if the clock is or was wrong"
+                                "The highest revision that clients saw; needed if a clock is or was wrong, or if it has 16 digits"
                             ),
                             Flag.Boolean(
                                 "--skip-hash-check",

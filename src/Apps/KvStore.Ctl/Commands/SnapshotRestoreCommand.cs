@@ -12,9 +12,6 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class SnapshotRestoreCommand
 {
-    /// <summary>The revision bump that etcd's manual advises, to exceed what clients saw after the snapshot.</summary>
-    private const long UnsavedRevisions = 1_000_000_000;
-
     public static async Task RunAsync(Invocation call)
     {
         if (call.Arguments.Count != 1)
@@ -24,7 +21,7 @@ internal static class SnapshotRestoreCommand
         if (bump < 0 || bump > 0 != flags.GetValue<bool>("--mark-compacted"))
             throw new CtlException(ExitCode.BadArguments, "--mark-compacted required if --revision-bump > 0");
         var target = new RestoreTarget(call);
-        var plan = await FoundingFlags.PlanAsync(target, call.Stopping);
+        var plan = await FoundingFlags.PlanAsync(target, call.Environment.Time, call.Stopping);
         if (target.Replaces)
             await Outcome.ReportAsync(call, () =>
                 ReadAsync(call, source => Replace(new DataReplacement(call, target.Directories), plan, source, bump))
@@ -34,9 +31,8 @@ internal static class SnapshotRestoreCommand
     }
 
     /// <summary>
-    /// Prints the --bump-revision that raises a snapshot's revision to the Unix time in microseconds. No cluster writes
-    /// a million revisions a second, so this also exceeds those of all earlier restores, which the snapshot cannot
-    /// know of.
+    /// Prints the --bump-revision that raises a snapshot's revision to that of the <see cref="RestoreClock"/>. That
+    /// also exceeds the revisions of earlier restores, which the snapshot cannot know of.
     /// </summary>
     public static Task BumpAsync(Invocation call)
     {
@@ -48,18 +44,17 @@ internal static class SnapshotRestoreCommand
                 source.CheckSum();
             return SnapshotRestore.Verify(source, bump: 0).Value;
         });
-        var now = (call.Environment.Time.GetUtcNow() - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
+        var now = call.Environment.Time.GetUtcNow();
         var above = call.Line.GetValue<long>("--above");
-        if (revision >= now && above < revision)
+        if (RestoreClock.IsBehind(new Revision(revision), now) && above < revision)
             throw new CtlException(
                 ExitCode.Error,
                 "the snapshot's revision is ahead of the clock; correct the clock, or give the highest revision that clients saw with --above"
             );
         if (above > long.MaxValue / 4)
             throw new CtlException(ExitCode.BadArguments, "--above is too large");
-        call.Output.Write(
-            (Math.Max(now, above + UnsavedRevisions) - revision).ToString(CultureInfo.InvariantCulture) + "\n"
-        );
+        var raised = RestoreClock.RevisionAbove(new Revision(Math.Max(revision, above)), now);
+        call.Output.Write((raised.Value - revision).ToString(CultureInfo.InvariantCulture) + "\n");
         return Task.CompletedTask;
     }
 

@@ -465,7 +465,7 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
         if (data.Revision > last.Revision || isSameSource)
             return data;
         throw Outcome.Refusal(
-            $"the new revision {data.Revision} is not above {last.Revision}, that of the last restore; choose a higher bump (kvctl snapshot bump)"
+            $"the new revision {data.Revision} is not above {last.Revision}, that of the last restore; choose a higher bump (kvctl snapshot bump --above {last.Revision})"
         );
     }
 

@@ -35,7 +35,11 @@ internal static class FoundingFlags
     /// Builds the bootstrap plan from the flags. If this member's peer URL is a host name in one flag and an IP address
     /// in another, waits for DNS.
     /// </summary>
-    public static async Task<BootstrapPlan> PlanAsync(RestoreTarget flags, CancellationToken stopping)
+    public static async Task<BootstrapPlan> PlanAsync(
+        RestoreTarget flags,
+        TimeProvider time,
+        CancellationToken stopping
+    )
     {
         var self = flags["--name"];
         var cluster = MembersIn(flags["--initial-cluster"], self);
@@ -70,7 +74,7 @@ internal static class FoundingFlags
         CheckDistinct(cluster);
         if (!replicas.ContainsKey(self))
             flags.WarnIfReadReplica();
-        return BootstrapPlan.Found(
+        var plan = BootstrapPlan.Found(
             [
                 .. cluster.Select(entry =>
                     (GoText.ToUnicode(entry.Key), (IReadOnlyList<string>)[.. entry.Value.Select(GoText.ToUnicode)])
@@ -80,6 +84,7 @@ internal static class FoundingFlags
             GoText.ToUnicode(self),
             replicas.Keys.Select(GoText.ToUnicode).ToHashSet(StringComparer.Ordinal)
         );
+        return plan with { TermMin = RestoreClock.TermAt(time.GetUtcNow()) };
     }
 
     /// <summary>Reads a list of NAME=URL, in which a name may have several URLs.</summary>

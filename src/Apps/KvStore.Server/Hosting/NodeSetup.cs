@@ -58,6 +58,7 @@ internal static class NodeSetup
             PreVote = options.PreVote || takeover is not null,
             ElectsEarly = takeover is not null,
             ForcesNewCluster = IsForced(options, logger),
+            ForcedTermMin = RestoreClock.TermAt(TimeProvider.System.GetUtcNow()),
         };
         var hasLog = MemberData.HasLog(platform.Files, platform.Stores, node);
         var plan = hasLog

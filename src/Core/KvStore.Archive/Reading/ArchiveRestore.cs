@@ -10,24 +10,9 @@ namespace KvStore.Archive;
 public static class ArchiveRestore
 {
     /// <summary>
-    /// A margin for revisions that clients saw but the archive lacks: enough for a week at 1,650 revisions a second.
-    /// etcd's manual uses the same number.
-    /// </summary>
-    private const long UnarchivedRevisions = 1_000_000_000;
-
-    /// <summary>
     /// The size of one write. Large enough to make writes cheap, and small compared to a memory table.
     /// </summary>
     private const int BatchBytes = 1 << 20;
-
-    /// <summary>
-    /// The amount to add to a restored revision so that it exceeds every revision that clients can have seen. The new
-    /// revision is at least the current time in microseconds, because an earlier restore may have left no trace in this
-    /// archive. Members restored with different amounts refuse each other (ADR 0039).
-    /// </summary>
-    public static long BumpAbove(Revision highest, Revision restored, DateTime now) =>
-        Math.Max(Math.Max(highest.Value, restored.Value) + UnarchivedRevisions, ArchiveTimes.ToMicros(now))
-        - restored.Value;
 
     /// <summary>
     /// Replays the archive into an empty store, which the caller must flush, and returns the store's revision. The

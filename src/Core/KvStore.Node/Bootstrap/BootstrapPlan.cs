@@ -104,6 +104,12 @@ public sealed record BootstrapPlan
     /// <summary>The members of a restored cluster that begin as read replicas. All other members vote.</summary>
     public IReadOnlySet<MemberId> ReadReplicas { get; init; } = new HashSet<MemberId>();
 
+    /// <summary>
+    /// A restored member begins in this term or a higher one (see <see cref="RestoreClock"/>). The members of a cluster
+    /// may differ in this term, because their entries keep the founding term.
+    /// </summary>
+    public Term TermMin { get; init; }
+
     public bool IsRestart => Self.IsNone;
 }
 

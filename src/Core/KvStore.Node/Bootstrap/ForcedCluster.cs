@@ -40,8 +40,9 @@ internal static class ForcedCluster
             return former;
         // Give this entry a new term. The old log ends before this entry, and the new log starts after it. So a member
         // that joins later gets a snapshot of the store, and never one of the skipped membership changes.
+        var ownTerm = Term.Max(recovered.HardState.Term, applier.State.Term);
         var entry = new LogEntry(
-            new Term(Math.Max(recovered.HardState.Term.Value, applier.State.Term.Value) + 1),
+            Term.Max(ownTerm.Next, options.ForcedTermMin),
             applier.State.Index.Next,
             isChanged ? LogEntryKind.Membership : LogEntryKind.Empty,
             isChanged ? change.ToByteArray() : default

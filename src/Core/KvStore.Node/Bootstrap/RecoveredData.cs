@@ -51,12 +51,13 @@ public sealed class RecoveredData : IDisposable
 
     /// <summary>
     /// The plan for a cluster of only this member. It keeps the cluster and member IDs, so that a former member that
-    /// returns is told that it was left behind.
+    /// returns is told that it was left behind. It keeps the term, because clients distrust a term that falls.
     /// </summary>
     public BootstrapPlan Plan =>
         BootstrapPlan.Found(Cluster, Self.Id, [Self]) with
         {
             Removed = _restored.Applier.Cluster.Members.Removed,
+            TermMin = _restored.Raft.HardState.Term,
         };
 
     public IOrderedStore Store => _restored.Store.Store;

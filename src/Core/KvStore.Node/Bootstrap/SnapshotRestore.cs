@@ -126,7 +126,8 @@ public static class SnapshotRestore
         using (var log = WriteAheadLog.Open(files, unfinished, options.Wal with { Identity = identity }, trace, out _))
         {
             log.MarkSnapshot(index, FoundingLog.Term);
-            log.Append(new HardState(FoundingLog.Term, MemberId.None, index), []);
+            var term = Term.Max(FoundingLog.Term, founding.TermMin);
+            log.Append(new HardState(term, MemberId.None, index), []);
             log.Sync();
         }
 

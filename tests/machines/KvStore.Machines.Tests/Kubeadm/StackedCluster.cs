@@ -52,7 +52,7 @@ internal sealed partial class StackedCluster : IAsyncDisposable
         foreach (var node in Nodes.Skip(1))
             await Podman.CommandAsync("cp", $"{First.Container}:/root/backup.db", $"{node.Container}:/root/");
         var members = string.Join(',', Nodes.Select(node => $"{node.Name}=https://{node.Address}:2380"));
-        return $"CLUSTER={members} NOW={(await First.ShellAsync("date +%s%6N")).Trim()}";
+        return $"CLUSTER={members} BUMP={(await First.ShellAsync("kvctl snapshot bump backup.db")).Trim()}";
     }
 
     public async ValueTask DisposeAsync() => await Task.WhenAll(Nodes.Select(node => node.DisposeAsync().AsTask()));

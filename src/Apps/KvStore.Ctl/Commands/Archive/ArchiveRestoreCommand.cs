@@ -31,7 +31,7 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
         else
         {
             var target = new RestoreTarget(call);
-            var plan = await FoundingFlags.PlanAsync(target, call.Stopping);
+            var plan = await FoundingFlags.PlanAsync(target, call.Environment.Time, call.Stopping);
             if (target.Replaces)
             {
                 var replacement = new DataReplacement(call, target.Directories);
@@ -260,9 +260,13 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
             ? archive.Histories.Max(history => ArchiveSpans.HighestRevision(archive.ReaderOf(history)))
             : Revision.Zero;
 
-    private long ChooseBump(Revision highest, ArchivePosition reached) =>
-        _bump = givenBump
-            ?? ArchiveRestore.BumpAbove(highest, reached.Revision, call.Environment.Time.GetUtcNow().UtcDateTime);
+    private long ChooseBump(Revision highest, ArchivePosition reached)
+    {
+        var known = highest > reached.Revision ? highest : reached.Revision;
+        var raised = RestoreClock.RevisionAbove(known, call.Environment.Time.GetUtcNow());
+        _bump = givenBump ?? (raised.Value - reached.Revision.Value);
+        return _bump;
+    }
 
     private string Restored(Revision revision) =>
         $"restored {_replay.Reached}" + (_bump == 0 ? "" : $" as revision {revision}");

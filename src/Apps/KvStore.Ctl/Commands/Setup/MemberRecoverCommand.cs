@@ -1,4 +1,3 @@
-using KvStore.Archive;
 using KvStore.Mvcc;
 using KvStore.Node;
 using KvStore.Platform;
@@ -18,7 +17,7 @@ internal static class MemberRecoverCommand
     private static readonly Option<string> _bump = Flag.Text(
         "--bump-revision",
         "",
-        "Raise the revision by this number, instead of to the time in microseconds; 0 keeps it, and its history"
+        "Raise the revision by this number, instead of by the clock; 0 keeps it, and its history"
     );
 
     private static readonly Option<bool> _force = Flag.Boolean(
@@ -86,7 +85,9 @@ internal static class MemberRecoverCommand
             RefuseIfOthersServe(call, data, identity?.History ?? 0, settings);
             if (RecoverySpace.Lack(files, given, data.Store.Sizes.TotalBytes) is { } lack)
                 ReportLackOfSpace(call, lack);
-            return replace(data.Plan, revision, store =>
+            var clockTerm = RestoreClock.TermAt(call.Environment.Time.GetUtcNow());
+            var plan = data.Plan with { TermMin = Term.Max(data.Plan.TermMin, clockTerm) };
+            return replace(plan, revision, store =>
             {
                 var total = GoNumbers.Size((ulong)data.Store.Sizes.TotalBytes);
                 call.Progress.While(
@@ -208,7 +209,7 @@ internal static class MemberRecoverCommand
 
     private static Revision NewRevision(Revision present, long? given, TimeProvider time)
     {
-        var bump = given ?? ArchiveRestore.BumpAbove(present, present, time.GetUtcNow().UtcDateTime);
+        var bump = given ?? (RestoreClock.RevisionAbove(present, time.GetUtcNow()).Value - present.Value);
         return bump >= 0 && bump <= StoredRevisions.RevisionMax.Value - present.Value
             ? new Revision(present.Value + bump)
             : throw Outcome.Refusal("the revision cannot be raised that far; use a smaller --bump-revision");
