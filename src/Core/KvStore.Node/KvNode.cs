@@ -185,6 +185,8 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
 
     public Stall? Stall => Vitals.StallAt(Now);
 
+    public bool IsApplying => Vitals.Apply.Reading.Steps > 0;
+
     public Instant Now => _clock();
 
     public AppliedStatus Applied => _stores.Applied;
@@ -330,7 +332,7 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
         try
         {
             var fence = directory.JudgeLog(Opened);
-            if (fence is { IsRemoved: true })
+            if (fence?.Kind == Protocol.Identities.FenceKind.Removed)
                 throw new FencedException(fence, path);
             return fence is not null;
         }

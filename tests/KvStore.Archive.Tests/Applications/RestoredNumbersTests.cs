@@ -58,14 +58,18 @@ public sealed class RestoredNumbersTests : IDisposable
         var survivor = cluster.Members[0];
         ServerProcess[] lost = [.. cluster.Members.Skip(1)];
         await survivor.TerminateAsync();
-        for (var election = 0; election < 4; election++)
-        {
-            var leader = await cluster.LeaderAsync();
-            var follower = await PutAsync(lost.Single(member => member != leader));
-            await cluster.Ctl(leader).SucceedAsync("move-leader", $"{follower.Member:x}");
-        }
+        var termAtLoss = (await PutAsync(await cluster.LeaderAsync())).Term;
+        var before = await Until.ResultAsync(
+            async () =>
+            {
+                var leader = await cluster.LeaderAsync();
+                var follower = await PutAsync(lost.Single(member => member != leader));
+                await cluster.Ctl(leader).RunAsync("move-leader", $"{follower.Member:x}");
+                return follower;
+            },
+            header => header.Term > termAtLoss + 2
+        );
 
-        var before = await PutAsync(lost[0]);
         await Task.WhenAll(lost.Select(static member => member.KillAsync()));
         if (isForced)
             survivor = survivor.With("--force-new-cluster");

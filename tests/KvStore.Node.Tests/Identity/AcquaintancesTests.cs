@@ -1,5 +1,6 @@
 using KvStore.Platform;
 using KvStore.Primitives;
+using KvStore.Protocol.Identities;
 using static KvStore.Node.PeerVerdict;
 using static KvStore.Node.Tests.KnowingMember;
 
@@ -230,16 +231,17 @@ public sealed class AcquaintancesTests
     }
 
     [Theory]
-    [InlineData(3, true, false, false)]
-    [InlineData(3, true, true, false)]
-    [InlineData(3, false, false, true)]
-    [InlineData(1, true, false, false)]
-    [InlineData(1, true, true, true)]
+    [InlineData(3, true, false, null)]
+    [InlineData(3, true, true, null)]
+    [InlineData(3, false, false, FenceKind.WrongLog)]
+    [InlineData(1, true, false, null)]
+    [InlineData(1, true, true, FenceKind.Outgrown)]
+    [InlineData(1, false, false, FenceKind.Outgrown)]
     public void UnlistedPeer_FencesNoWorkingMajority_ButAnOutgrownFounder(
         int size,
         bool hasLeader,
         bool peerHasLeader,
-        bool isFenced
+        FenceKind? fence
     )
     {
         var members = Found(size, _prng);
@@ -249,11 +251,11 @@ public sealed class AcquaintancesTests
         members[0].Apply(100);
         added.Meet(members[0]);
         copy.Status = copy.Status with { Leader = hasLeader ? copy.Id : MemberId.None };
-        added.Status = added.Status with { Leader = peerHasLeader ? added.Id : MemberId.None };
+        added.Status = members[0].Status with { Self = added.Id, Leader = peerHasLeader ? added.Id : MemberId.None };
 
         copy.Meet(added).Should().Be(OwnDirectoryIsOld);
 
-        (copy.Known.Fence is not null).Should().Be(isFenced);
+        (copy.Known.Fence?.Kind).Should().Be(fence);
     }
 
     [Fact]

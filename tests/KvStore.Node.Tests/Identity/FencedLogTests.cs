@@ -86,11 +86,11 @@ public sealed class FencedLogTests
     [InlineData(FenceKind.WrongLog, "30+recovered+led", typeof(Refuse))]
     [InlineData(FenceKind.WrongLog, "30+recovered", typeof(Start))]
     [InlineData(FenceKind.WrongLog, "silent", typeof(Start))]
-    [InlineData(FenceKind.Outgrown, "silent", typeof(Wait))]
-    [InlineData(FenceKind.Outgrown, "20+knows", typeof(Wait))]
+    [InlineData(FenceKind.Outgrown, "silent", typeof(Refuse))]
+    [InlineData(FenceKind.Outgrown, "20+knows", typeof(Refuse))]
     [InlineData(FenceKind.Outgrown, "10", typeof(Start))]
-    [InlineData(FenceKind.BegunAgain, "30+recovered", typeof(Wait))]
-    [InlineData(FenceKind.BegunAgain, "silent", typeof(Wait))]
+    [InlineData(FenceKind.BegunAgain, "30+recovered", typeof(Refuse))]
+    [InlineData(FenceKind.BegunAgain, "silent", typeof(Refuse))]
     public void OnlyMember_AwaitsItsObjector_UnlessItHasFoundedAloneAndIsInUse(
         FenceKind kind,
         string answer,
@@ -109,7 +109,7 @@ public sealed class FencedLogTests
         _members.RemoveRange(1, 2);
         _fence.Witnesses.Clear();
 
-        Decide("silent").Should().BeOfType<Wait>();
+        Decide("silent").Should().BeOfType<Refuse>();
     }
 
     [Theory]
@@ -125,8 +125,9 @@ public sealed class FencedLogTests
 
     [Theory]
     [InlineData("silent silent", typeof(Refuse))]
+    [InlineData("20+knows 10", typeof(Refuse))]
     [InlineData("silent 10", typeof(Wait))]
-    public void Process_StaysUpOnlyBesideAPeerThatAgrees(string answers, Type expected)
+    public void Process_StaysUpForThreeSeconds_AndLongerOnlyBesidePeersThatAgree(string answers, Type expected)
     {
         var log = Open();
         var start = default(Instant);
@@ -135,7 +136,14 @@ public sealed class FencedLogTests
         log.Decide(Peers(answers), start + TimeSpan.FromSeconds(3)).Should().BeOfType(expected);
     }
 
-    private StartDecision Decide(string answers) => Open().Decide(Peers(answers), now: default);
+    /// <summary>The decision after the same answers have come for a minute.</summary>
+    private StartDecision Decide(string answers)
+    {
+        var log = Open();
+        var start = default(Instant);
+        log.Decide(Peers(answers), start);
+        return log.Decide(Peers(answers), start + TimeSpan.FromMinutes(1));
+    }
 
     private FencedLog Open()
     {

@@ -157,7 +157,11 @@ public sealed class WrongDataTests : IDisposable
         foreach (var added in new[] { second, third })
         {
             var url = FlagOf(added, "--initial-advertise-peer-urls");
-            await CtlAt(first).SucceedAsync("member", "add", added.Name, "--peer-urls", url);
+            // A busy machine may cause an election, so the command is retried.
+            await Until.ResultAsync(
+                () => CtlAt(first).RunAsync("member", "add", added.Name, "--peer-urls", url),
+                static result => result.ExitCode == 0 || result.Errors.Contains("exists", StringComparison.Ordinal)
+            );
             await StartAsync(added);
         }
 

@@ -43,6 +43,21 @@ public sealed class SystemdUnitTests
     }
 
     [Fact]
+    public void StartLimit_EndsAMemberThatFailsAtOnce_ButNotOneWithAFencedLog()
+    {
+        const int FencedSeconds = 3;
+        static int ValueOf(string name)
+        {
+            var line = File.ReadLines(_unit).Single(line => line.StartsWith(name + "=", StringComparison.Ordinal));
+            return int.Parse(line.Split('=')[1], CultureInfo.InvariantCulture);
+        }
+
+        var secondsPerStart = (double)ValueOf("StartLimitIntervalSec") / ValueOf("StartLimitBurst");
+
+        (secondsPerStart - ValueOf("RestartSec")).Should().BeInRange(1, FencedSeconds);
+    }
+
+    [Fact]
     public async Task Unit_IsTakenBySystemd()
     {
         Assert.SkipUnless(File.Exists(Analyzer), "needs " + Analyzer);

@@ -165,6 +165,7 @@ internal sealed class EmptyStart
     {
         if (_state == InitialState.New)
             _listener ??= await ListenAsync(stop);
+        await _parts.Probes.StartAsync(Describe(wait.Reason));
         _oldMemberSilentSince = wait.IsOldMemberSilent ? _oldMemberSilentSince ?? Stopwatch.GetTimestamp() : null;
         Show(wait.Reason, peers);
         // Ask more often than elections happen, so that all founding members take part in the first one.
@@ -202,7 +203,6 @@ internal sealed class EmptyStart
 
     private void Show(string reason, IReadOnlyList<AskedPeer> peers)
     {
-        _parts.Probes.Reason = Describe(reason);
         if (reason == _loggedReason && Stopwatch.GetElapsedTime(_loggedAt) < _logInterval)
             return;
         _loggedReason = reason;

@@ -90,7 +90,7 @@ public sealed class Acquaintances
     /// Set once this member's data has turned out to be wrong. The caller must halt the node, store
     /// <see cref="ToStore"/>, and only then end the process.
     /// </summary>
-    public Fence? Fence => _own.Fence is { IsRemoved: false } fence ? fence : null;
+    public Fence? Fence => _own.Fence is { Kind: not FenceKind.Removed } fence ? fence : null;
 
     /// <summary>True if clients have written to this member's store. The caller keeps this current.</summary>
     public bool HasKeys { get; set; }
@@ -521,23 +521,26 @@ public sealed class Acquaintances
 
     /// <summary>A peer that is not listed stops no member that works, or that all voters have just accepted.</summary>
     private bool YieldsAsCopy(Introduction peer, NodeStatus status) =>
-        IsListed(status, peer.Member) || IsOutgrown(peer, status) || !(status.HasLeader || _hasFenceFallen);
+        IsListed(status, peer.Member)
+        || (peer.HasLeader && IsOutgrown(peer, status))
+        || !(status.HasLeader || _hasFenceFallen);
 
     /// <summary>A branch yields to a voter that knows it as a copy, or to a leader that could overwrite it.</summary>
     private bool YieldsAsBranch(Introduction peer, NodeStatus status)
     {
         var isOlderCopy = AppliedKnownTo(peer) > LogEnd(status);
         var isOvertaken = !status.HasLeader && peer.HasLeader && peer.Applied > status.CommitIndex.Value;
-        return isOvertaken || (isOlderCopy && (IsVoter(status, peer.Member) || IsOutgrown(peer, status)));
+        var mayObject = IsVoter(status, peer.Member) || (peer.HasLeader && IsOutgrown(peer, status));
+        return isOvertaken || (isOlderCopy && mayObject);
     }
 
-    /// <summary>True if the peer's cluster works, and most of its members are no voters in this member's log.</summary>
+    /// <summary>True if most of the members that the peer lists are no voters in this member's log.</summary>
     private bool IsOutgrown(Introduction peer, NodeStatus status)
     {
         var others = peer.Others.Where(static other => other.IsListed).Select(static other => other.Member);
         var members = others.Append(peer.Member).ToList();
         var unknown = members.Count(member => !IsVoter(status, member));
-        return SharesHistory(peer) && peer.HasLeader && unknown > members.Count / 2;
+        return SharesHistory(peer) && unknown > members.Count / 2;
     }
 
     private static int Voters(NodeStatus status) => status.Members.Count(static member => !member.IsLearner);

@@ -74,7 +74,7 @@ public sealed class DirectoryFence(IFileSystem files, NodeOptions options)
 public sealed class FencedException(string message, bool isRemoved) : Exception(message)
 {
     public FencedException(Fence fence, string directory)
-        : this(FenceReasons.Describe(fence, directory), fence.IsRemoved) { }
+        : this(FenceReasons.Describe(fence, directory), fence.Kind == FenceKind.Removed) { }
 
     /// <summary>A removed member exits with code 0, so that its supervisor leaves it stopped.</summary>
     public bool IsRemoved => isRemoved;

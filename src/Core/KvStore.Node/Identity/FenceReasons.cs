@@ -14,7 +14,7 @@ internal static class FenceReasons
     public static string Describe(Fence fence, string directory)
     {
         // Lifting the fence would not undo a removal.
-        if (fence.IsRemoved)
+        if (fence.Kind == FenceKind.Removed)
             return fence.Reason;
         return $"{fence.Reason}. The directory stays fenced while a member may object. If those members are gone for good, "
             + $"stop this one, and run \"kvctl member trust --data-dir {directory}\", which can lose acknowledged writes";

@@ -16,12 +16,13 @@ namespace KvStore.Node;
 public sealed class FencedLog(Fence fence, Acquaintances known, NodeStatus status, string directory)
 {
     /// <summary>
-    /// How long the process waits while no peer agrees. Fenced members may be each other's witnesses, so their
-    /// processes must overlap. This is enough for three members that are restarted after five seconds.
+    /// How long the process waits while a peer objects or none agrees. Fenced members may be each other's witnesses, so
+    /// their processes must overlap. This is enough for three members that are restarted after five seconds. It also
+    /// keeps their restarts below the start limit of deploy/systemd/kvstore.service.
     /// </summary>
-    private static readonly TimeSpan _aloneMax = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan _waitMax = TimeSpan.FromSeconds(3);
 
-    private Instant? _aloneSince;
+    private Instant? _inVainSince;
 
     /// <summary>What the member answers while it waits.</summary>
     public MemberReport Report { get; } = known.Report(status);
@@ -41,7 +42,7 @@ public sealed class FencedLog(Fence fence, Acquaintances known, NodeStatus statu
         var members = reports.MaxBy(static report => report.Applied)!.Members;
         var reason = FenceReasons.Describe(fence, directory);
         if (status.Quarantine is not null || others.Except(agreeing).Any(peer => MayObject(peer.Report, members)))
-            return new Refuse(reason);
+            return HasWaitedInVain(now) ? new Refuse(reason) : new Wait(reason);
 
         var missing = MissingWitnesses(members, agreeing);
         var voters = members.Where(static member => !member.IsLearner).Select(static member => member.Id);
@@ -49,11 +50,18 @@ public sealed class FencedLog(Fence fence, Acquaintances known, NodeStatus statu
         if (missing.Count == 0 && !MayLoseEntries(reports, ofVoters))
             return new Start(BootstrapPlan.Restart);
 
-        _aloneSince = agreeing.Count > 0 ? null : _aloneSince ?? now;
+        if (agreeing.Count > 0)
+            _inVainSince = null;
         var newest = new MemberId(reports.MaxBy(LastEntry)!.Member);
         var cause =
             missing.Count > 0 ? WaitReasons.SilentWitnesses(missing) : WaitReasons.NewerLog(status.NameOf(newest));
-        return now - _aloneSince >= _aloneMax ? new Refuse(reason) : new Wait($"{cause}. Earlier: {reason}");
+        return HasWaitedInVain(now) ? new Refuse(reason) : new Wait($"{cause}. Earlier: {reason}");
+    }
+
+    private bool HasWaitedInVain(Instant now)
+    {
+        _inVainSince ??= now;
+        return now - _inVainSince >= _waitMax;
     }
 
     /// <summary>A peer that is not listed counts only while its own cluster may have a leader.</summary>
