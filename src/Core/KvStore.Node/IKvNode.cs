@@ -17,6 +17,9 @@ public interface IKvNode
     /// <summary>The part of this member that makes no progress, as of the last tick. Null if all of them do.</summary>
     Stall? Stall { get; }
 
+    /// <summary>True if the Apply lane is at work while entries wait. A sweep alone does not count.</summary>
+    bool IsApplying { get; }
+
     /// <summary>The current time on the clock of <see cref="NodeStatus.LeaderSince"/>.</summary>
     Instant Now { get; }
 

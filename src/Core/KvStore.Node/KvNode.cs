@@ -185,7 +185,7 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
 
     public Stall? Stall => Vitals.StallAt(Now);
 
-    public bool IsApplying => Vitals.Apply.Reading.Steps > 0;
+    public bool IsApplying => Vitals.Apply.Reading.Steps > 0 && Status.AppliedIndex < Status.CommitIndex;
 
     public Instant Now => _clock();
 

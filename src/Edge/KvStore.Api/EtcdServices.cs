@@ -63,7 +63,7 @@ public sealed class EtcdServices : IDisposable
         Refusals = options.Refusals;
         Table = new GrpcServiceTable { NewCall = static start => new EtcdCall(start) };
         var queues = new CallQueues(nodeCalls.Writes, options, security);
-        RequestTurnstile = new RequestTurnstile(queues.LargeRequests);
+        RequestTurnstile = queues.LargeRequests;
         var reads = new KvReads(node, nodeCalls, queues, headers, measures, options);
         var streams = new RangeStreams(node, reads, headers, measures, options);
         var kv = new KvService(

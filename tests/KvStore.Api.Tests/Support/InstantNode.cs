@@ -60,6 +60,8 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
 
     public Stall? Stall { get; set; }
 
+    public bool IsApplying { get; set; }
+
     public Instant Now => Clock();
 
     public Func<Instant> Clock { get; set; } = static () => new(TimeSpan.FromHours(1).Ticks);

@@ -115,7 +115,7 @@ internal sealed class ModelledLog(int members, long floorBytes = WriteWindow.Flo
         foreach (var id in _syncing)
         {
             _calls.Remove(id, out var call);
-            _queues[call.Client.Member].OnApplied(id, _now);
+            _queues[call.Client.Member].OnReply(id, isApplied: true, _now);
             call.Client.OnAnswer(_now - call.Began);
         }
 

@@ -30,7 +30,7 @@ public sealed class WriteQueueTests
         _queue.Withdraw(_first);
         _queue.HasNext(default).Should().BeFalse();
 
-        _queue.OnRefused(_first);
+        _queue.OnReply(_first, isApplied: false, now: default);
 
         _queue.HasNext(default).Should().BeTrue();
         _queue.TryAdmit(new RequestId(4), cost: 1, default).Should().BeFalse("the waiting writes come first");
@@ -47,9 +47,21 @@ public sealed class WriteQueueTests
         _queue.TakeNext(default, out _).Proposal.Id.Value.Should().Be(5);
         _queue.HasNext(default).Should().BeFalse();
 
-        _queue.OnRefused(new RequestId(5));
+        _queue.OnReply(new RequestId(5), isApplied: false, now: default);
         _queue.Add(Queued.Flow("small"), Queued.Write(id: 7, cost: 512));
         _queue.TakeNext(default, out _).Proposal.Id.Value.Should().Be(7);
+    }
+
+    [Fact]
+    public void Write_WithAShortDeadline_BehindALostLargeWrite_IsAProbeInTime()
+    {
+        var queue = new WriteQueue(new WriteWindow(WindowBytes, WindowBytes), long.MaxValue, TimeSpan.FromSeconds(7));
+        var start = default(Instant);
+        queue.TryAdmit(_first, cost: 1_500_000, default);
+
+        queue.Add(Queued.Flow("a"), Queued.Write(id: 2, cost: 10_000, start + TimeSpan.FromSeconds(1)));
+
+        queue.HasNext(start + TimeSpan.FromMilliseconds(500)).Should().BeTrue();
     }
 
     [Fact]
@@ -60,9 +72,8 @@ public sealed class WriteQueueTests
         var probe = _queue.TakeNext(later, out var isLate).Proposal;
         isLate.Should().BeFalse("a log that stands still is no overload");
         _queue.HasNext(later.Now).Should().BeFalse();
-        _queue.OnApplied(probe.Id, later.Now);
+        _queue.OnReply(probe.Id, isApplied: true, later.Now);
 
-        _queue.IsAdmitted(_first).Should().BeFalse();
         _queue.HasNext(later.Now).Should().BeTrue();
     }
 }

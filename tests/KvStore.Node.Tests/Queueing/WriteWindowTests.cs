@@ -27,6 +27,23 @@ public sealed class WriteWindowTests
         window.BytesAt(now, wait: 6 * second).Should().Be(50_000);
     }
 
+    [Fact]
+    public void Window_OpensOnlyAsFarAsTheApplyLaneIsIdle()
+    {
+        var window = new WriteWindow(floorBytes: 1000, bytesMax: 50_000);
+        window.OnApplied(cost: 60_000, now: default);
+        long BytesAfter(params bool[] applying)
+        {
+            for (var tick = 0; tick < 100; tick++)
+                window.OnTick(applying[tick % applying.Length]);
+            return window.BytesAt(now: default, wait: TimeSpan.FromSeconds(1));
+        }
+
+        BytesAfter(true).Should().BeInRange(1000, 1100);
+        BytesAfter(true, false).Should().BeInRange(5800, 6200);
+        BytesAfter(false).Should().BeInRange(10_900, 11_000);
+    }
+
     [Theory]
     [InlineData(20, 0, 2, 10_000, 1)]
     [InlineData(20, 0, 2, 10_000, 3)]

@@ -6,8 +6,12 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Tests real members whose calls wait for the write window or for memory.</summary>
+/// <summary>
+/// Tests real members whose calls wait for the write window or for memory. The waits must fit the server's timeouts,
+/// so the tests need the processors.
+/// </summary>
 [Trait("Tier", "e2e")]
+[Trait("Machine", "quiet")]
 public sealed class WaitingCallTests : IDisposable
 {
     private const string StartedPuts =

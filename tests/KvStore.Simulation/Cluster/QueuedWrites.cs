@@ -55,12 +55,7 @@ internal sealed class QueuedWrites(NodeRun run, NodeMember member, int waitingMa
 
     public void OnReply(RequestId request, in Reply reply)
     {
-        if (!_queue.IsAdmitted(request))
-            return;
-        if (reply.Error is null)
-            _queue.OnApplied(request, Progress.Now);
-        else
-            _queue.OnRefused(request);
+        _queue.OnReply(request, isApplied: reply.Error is null, Progress.Now);
         run.World.After(TimeSpan.Zero, Release);
     }
 

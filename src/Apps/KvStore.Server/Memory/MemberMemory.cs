@@ -81,7 +81,15 @@ internal sealed class MemberMemory
     /// <summary>Call this once, before the first client connects.</summary>
     public RequestBudget OpenRequestBudget(EtcdServices services)
     {
-        _requests = _budget.Requests(services.RequestTurnstile, services.Refusals);
+        _requests = new RequestBudget(
+            bytesMax: _budget.WorkBytes / 4,
+            _budget.RequestBytesMax(),
+            _budget.Limit(new GrpcKestrelOptions()),
+            services.RequestTurnstile,
+            TimeProvider.System,
+            onRefused: () => services.Refusals.Count(Overload.Requests),
+            onEnded: () => services.Refusals.Count(Overload.SlowClient)
+        );
         return _requests;
     }
 

@@ -206,21 +206,6 @@ internal static class MemoryShares
 
     public static long RequestBytesMax(this MemoryBudget budget) => budget.HeapBytes / 10;
 
-    public static RequestBudget Requests(
-        this MemoryBudget budget,
-        IRequestTurnstile turnstile,
-        LoadRefusals refusals
-    ) =>
-        new(
-            budget.WorkBytes / 4,
-            budget.RequestBytesMax(),
-            budget.Limit(new GrpcKestrelOptions()),
-            turnstile,
-            TimeProvider.System,
-            onRefused: () => refusals.Count(Overload.Requests),
-            onEnded: () => refusals.Count(Overload.SlowClient)
-        );
-
     /// <summary>
     /// The buffer size for `kvctl top` or the audit log, unless a flag sets it: 1/<paramref name="share"/> of the
     /// memory for work in flight (at least 1 MiB), capped at <paramref name="usual"/>.

@@ -98,6 +98,7 @@ public sealed class FairQueue<T>(long memoryBytesMax)
         if (call.LatestTurn is { } latest)
             _latestTurns.Remove((latest.Ticks, place.Number));
         _waitingCost -= call.Cost;
+        _roundCost -= wasFirst ? call.Cost : 0;
         CountMemory(backlog, -call.MemoryBytes);
         if (backlog.Calls.Count == 0)
             Close(backlog);
@@ -155,8 +156,7 @@ public sealed class FairQueue<T>(long memoryBytesMax)
         _byDue.Remove(backlog);
         backlog.Due = _places[first].Due;
         _byDue.Add(backlog);
-        _roundCost += first.Cost - backlog.FirstCost;
-        backlog.FirstCost = first.Cost;
+        _roundCost += first.Cost;
     }
 
     private void CountMemory(Backlog backlog, long bytes)
@@ -177,7 +177,6 @@ public sealed class FairQueue<T>(long memoryBytesMax)
         _byFinish.Remove(backlog);
         _byDue.Remove(backlog);
         _backlogs.Remove(backlog.Flow);
-        _roundCost -= backlog.FirstCost;
         backlog.Client.Flows.Remove(backlog);
         if (backlog.Client.Flows.Count == 0)
         {
@@ -224,8 +223,6 @@ public sealed class FairQueue<T>(long memoryBytesMax)
         public long Finish { get; set; }
 
         public long Due { get; set; }
-
-        public long FirstCost { get; set; }
 
         public long MemoryBytes { get; set; }
     }

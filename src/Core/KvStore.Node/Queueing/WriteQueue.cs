@@ -37,7 +37,7 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax, TimeSpan
     {
         if (_queue.Count > 0 || _passing.Count > 0 || !HasRoom(log.Now))
             return false;
-        Admit(new Admitted(id, cost, IsInReserve: false), log);
+        Admit(new Admitted(id, cost, log.Now, IsInReserve: false), log);
         return true;
     }
 
@@ -85,7 +85,7 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax, TimeSpan
         if (_passing.TryDequeue(out var small))
         {
             isLate = false;
-            Admit(new Admitted(small.Proposal.Id, small.Cost, IsInReserve: true), log);
+            Admit(new Admitted(small.Proposal.Id, small.Cost, log.Now, IsInReserve: true), log);
             return small;
         }
 
@@ -93,7 +93,7 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax, TimeSpan
         Withdraw(write.Proposal.Id);
         isLate &= HasMovedSince(write.Since);
         if (!isLate)
-            Admit(new Admitted(write.Proposal.Id, write.Cost, IsInReserve: false), log);
+            Admit(new Admitted(write.Proposal.Id, write.Cost, log.Now, IsInReserve: false), log);
         return write;
     }
 
@@ -115,13 +115,17 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax, TimeSpan
     /// </summary>
     public bool HasMovedSince(Instant time) => _lastAppliedAt > time;
 
-    public bool IsAdmitted(RequestId id) => _admitted.ContainsKey(id);
-
-    public void OnRefused(RequestId id) => Free(_admitted[id]);
-
-    public void OnApplied(RequestId id, Instant now)
+    /// <summary>Frees the room of a write that the node has applied or refused, if it has any.</summary>
+    public void OnReply(RequestId id, bool isApplied, Instant now)
     {
-        var write = _admitted[id];
+        if (!_admitted.TryGetValue(id, out var write))
+            return;
+        if (!isApplied)
+        {
+            Free(write);
+            return;
+        }
+
         window.OnApplied(write.Value.Cost, now);
         while (write.List is not null)
             Free(_inOrder.First!);
@@ -138,8 +142,9 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax, TimeSpan
     {
         if (_pace.DelayAt(now) is not null)
             return false;
-        var probeDelay = WriteWindow.ProbeDelay(_lastCost, WaitAt(now));
-        return _admittedBytes <= WindowBytesAt(now) || now - _silentSince >= probeDelay;
+        if (_admittedBytes <= WindowBytesAt(now))
+            return true;
+        return now - _silentSince >= WriteWindow.ProbeDelay(_lastCost, now - _inOrder.First!.Value.At);
     }
 
     private void Admit(Admitted write, LogProgress log)
@@ -161,7 +166,7 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax, TimeSpan
         Check.That(_admitted.Count > 0 || _admittedBytes == 0, "a window without writes is empty");
     }
 
-    private readonly record struct Admitted(RequestId Id, long Cost, bool IsInReserve);
+    private readonly record struct Admitted(RequestId Id, long Cost, Instant At, bool IsInReserve);
 
     /// <summary>How many writes of a connection wait with one key, and in which of its two flows.</summary>
     private readonly record struct WaitingKey(int Writes, bool IsWithRemovals);

@@ -7,13 +7,14 @@ namespace KvStore.Node;
 /// excess of a flood must wait in front of it (ADR 0076). Not thread-safe.
 /// </summary>
 /// <remarks>
-/// <code>window = floor ÷ voters + rate × wait ÷ 6, and at most the largest size</code>
+/// <code>window = floor ÷ voters + rate × idle × wait ÷ 6, and at most the largest size</code>
 /// The rate is that of this member's applied writes: each adds its cost, and the sum decays with a time constant of one
 /// second. The wait is that of the most urgent queued write; a deadline that is 4 s shorter than the server's timeout
-/// counts as about 4 s of waiting.
-/// A load that fits the floor never waits. If the window is too small for a slow disk or a far site, the wait grows and
-/// opens it; the wait settles below six commits. In a flood, the log holds the floor and about a sixth of the
-/// flooder's wait, which its timeout limits. The voters divide the floor, because their writes share one log.
+/// counts as about 4 s of waiting. Idle is the share of time in which the Apply lane has no work: in front of a busy
+/// lane, more writes would only wait.
+/// A load that fits the floor never waits for room. If the window is too small for a slow disk or a far site, the wait
+/// grows and opens it; with an idle lane, the wait settles below six commits. In a flood, the log holds the floor and
+/// up to a sixth of the server's timeout. The voters divide the floor, because their writes share one log.
 /// A full window may have no room for seconds. So a connection without a waiting write may put small writes into a
 /// reserve, an eighth of the member's floor. Such a write waits only in the log, and not also in front of it.
 /// Writes that a link or a former leader has lost get no reply. So after a silence, a full window admits one more write
@@ -39,6 +40,10 @@ public sealed class WriteWindow(long floorBytes, long bytesMax)
     /// <summary>With this, small and large puts reach about the same cost a second on the same processors.</summary>
     private const int EntryBytes = 512;
 
+    /// <summary>The idle share is a moving average over this many ticks: by default, two seconds.</summary>
+    private const int IdleTicks = 20;
+
+    private double _idleShare = 1;
     private double _bytesPerSecond;
     private Instant _measuredAt;
 
@@ -49,12 +54,12 @@ public sealed class WriteWindow(long floorBytes, long bytesMax)
     /// <summary>The bytes that a command takes of the window.</summary>
     public static long CostOf(int commandBytes) => EntryBytes + commandBytes;
 
-    /// <summary>The silence before a probe. Large probes back off, or they alone would swamp a narrow link.</summary>
-    public static TimeSpan ProbeDelay(long lastCost, TimeSpan wait) =>
-        TimeSpan.FromSeconds(Math.Clamp(wait.TotalSeconds / 2, 0.5, 0.5 + (lastCost / ProbeBytesPerSecond)));
+    /// <summary>Large probes back off as the oldest write in the log ages, or they would swamp a narrow link.</summary>
+    public static TimeSpan ProbeDelay(long lastCost, TimeSpan age) =>
+        TimeSpan.FromSeconds(Math.Clamp(age.TotalSeconds * 0.75, 0.5, 0.5 + (lastCost / ProbeBytesPerSecond)));
 
     public long BytesAt(Instant now, TimeSpan wait) =>
-        (long)Math.Min(Floor + (RateAt(now) * wait.TotalSeconds / WaitDivisor), bytesMax);
+        (long)Math.Min(Floor + (RateAt(now) * _idleShare * wait.TotalSeconds / WaitDivisor), bytesMax);
 
     public bool FitsReserve(long cost, long usedBytes) =>
         usedBytes + (SmallWritesMin * cost) <= Floor / FloorPerReserve;
@@ -64,6 +69,8 @@ public sealed class WriteWindow(long floorBytes, long bytesMax)
         _bytesPerSecond = RateAt(now) + cost;
         _measuredAt = now;
     }
+
+    public void OnTick(bool isApplying) => _idleShare += ((isApplying ? 0 : 1) - _idleShare) / IdleTicks;
 
     private double RateAt(Instant now) => _bytesPerSecond * Math.Exp(-(now - _measuredAt).TotalSeconds);
 }

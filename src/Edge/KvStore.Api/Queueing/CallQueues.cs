@@ -28,7 +28,7 @@ internal sealed class CallQueues(WriteAdmission writes, ApiOptions options, Call
     public FairPermits LeaseQueries { get; } =
         new(LeaseQueriesMax, Overload.Reads, options) { WaitMax = options.RequestTimeout };
 
-    /// <summary>See <see cref="RequestTurnstile"/>. The <see cref="RequestBudget"/> counts the refusals.</summary>
+    /// <summary>See <see cref="IRequestTurnstile"/>. The <see cref="RequestBudget"/> counts the refusals.</summary>
     public FairPermits LargeRequests { get; } =
         new(count: 1, Overload.Requests, options) { CountsRefusals = false, WaitMax = RequestBudget.WaitMax };
 

@@ -1,5 +1,7 @@
+using KvStore.Grpc.Server;
 using KvStore.Node;
 using KvStore.Protocol;
+using Microsoft.AspNetCore.Http;
 
 namespace KvStore.Api;
 
@@ -11,7 +13,9 @@ namespace KvStore.Api;
 /// <param name="count">The number of permits.</param>
 /// <param name="cause">The cause for which calls are refused.</param>
 /// <param name="options">Has the clock, and the memory for waiting calls.</param>
-internal sealed class FairPermits(int count, Overload cause, ApiOptions options) : IThreadPoolWorkItem
+internal sealed class FairPermits(int count, Overload cause, ApiOptions options)
+    : IRequestTurnstile,
+        IThreadPoolWorkItem
 {
     /// <summary>The work item runs further calls for this long, so that short calls keep up in a busy pool.</summary>
     private static readonly TimeSpan _timeSlice = TimeSpan.FromMilliseconds(1);
@@ -46,9 +50,12 @@ internal sealed class FairPermits(int count, Overload cause, ApiOptions options)
     public ValueTask<EtcdError?> TakeAsync(EtcdCall call, long cost) =>
         ThreadPool.PendingWorkItemCount == 0 && TryTake() ? default : WaitAsync(call, cost);
 
-    /// <summary>As the overload for a call, but for a request that has not been read.</summary>
-    public ValueTask<EtcdError?> TakeAsync(Flow flow, long cost, CancellationToken cancellationToken) =>
-        TryTake() ? default : WaitAsync(Enqueue(flow, cost, timeout: null, requestBytes: 0), cancellationToken);
+    /// <summary>The user of an unread request is still unknown, so its client is an address.</summary>
+    public async ValueTask<bool> TryTakeAsync(HttpContext http, long bytes, CancellationToken cancellationToken)
+    {
+        var waiter = Enqueue(EtcdCall.FlowOf(http.Connection, user: ""), bytes, timeout: null, requestBytes: 0);
+        return await WaitAsync(waiter, cancellationToken).ConfigureAwait(false) is null;
+    }
 
     public void Release()
     {

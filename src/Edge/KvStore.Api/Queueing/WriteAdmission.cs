@@ -60,13 +60,8 @@ internal sealed class WriteAdmission(IKvNode node, PendingCalls calls, ApiOption
     {
         lock (_lock)
         {
-            if (!_queue.IsAdmitted(request))
-                return;
             var now = options.Now;
-            if (isApplied)
-                _queue.OnApplied(request, now);
-            else
-                _queue.OnRefused(request);
+            _queue.OnReply(request, isApplied, now);
             ScheduleRelease(now);
         }
     }
@@ -91,6 +86,7 @@ internal sealed class WriteAdmission(IKvNode node, PendingCalls calls, ApiOption
         lock (_lock)
         {
             _queue.Window.Voters = voters;
+            _queue.Window.OnTick(node.IsApplying);
             ScheduleRelease(options.Now);
         }
     }

@@ -7,7 +7,7 @@ namespace KvStore.Grpc.Server;
 /// waits without being read, so flow control holds its client back. A client that sends nothing while others wait loses
 /// its call. Any thread.
 /// </summary>
-/// <param name="bytesMax">The memory of all large requests.</param>
+/// <param name="bytesMax">The memory of all large requests. The reserve adds an eighth.</param>
 /// <param name="requestBytesMax">
 /// A larger request is refused, because its copies would not fit even if it were alone.
 /// </param>
@@ -96,7 +96,7 @@ public sealed class RequestBudget(
     private async ValueTask<BudgetHold?> WaitAsync(HttpContext http, long bytes, CancellationToken cancellationToken)
     {
         var began = time.GetTimestamp();
-        if (!await turnstile.TryEnterAsync(http, bytes, cancellationToken).ConfigureAwait(false))
+        if (!await turnstile.TryTakeAsync(http, bytes, cancellationToken).ConfigureAwait(false))
             return null;
         try
         {
@@ -107,7 +107,7 @@ public sealed class RequestBudget(
         }
         finally
         {
-            turnstile.Leave();
+            turnstile.Release();
         }
     }
 
@@ -119,7 +119,7 @@ public sealed class RequestBudget(
 public interface IRequestTurnstile
 {
     /// <summary>Waits for the request's turn. False if it was cancelled, or got no turn in time.</summary>
-    ValueTask<bool> TryEnterAsync(HttpContext http, long bytes, CancellationToken cancellationToken);
+    ValueTask<bool> TryTakeAsync(HttpContext http, long bytes, CancellationToken cancellationToken);
 
-    void Leave();
+    void Release();
 }

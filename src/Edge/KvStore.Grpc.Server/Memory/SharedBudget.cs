@@ -5,7 +5,7 @@ namespace KvStore.Grpc.Server;
 /// <summary>
 /// A weighted semaphore that evicts slow holders. One instance limits the memory of large answers that wait for their
 /// clients, who could otherwise use up all memory by not reading. Small answers fit into the connection's buffer, and
-/// are not counted. <see cref="RequestBudget"/> and <see cref="StreamSlots"/> apply the same rules to requests and to
+/// are not counted. <see cref="RequestBudget"/> and <see cref="StreamSlots"/> use this type for requests and for
 /// streams. Any thread.
 /// </summary>
 /// <remarks>
