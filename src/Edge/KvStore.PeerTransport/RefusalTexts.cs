@@ -28,7 +28,7 @@ public static class RefusalTexts
         $"member {member} {IsNew}: put that one back (is its disk mounted?), or {Rejoin}";
 
     public static string DirectoryIsOld(MemberId member) =>
-        $"the data directory of member {member} {IsOld}: keep the copy, and put the newest one back, or {Rejoin}";
+        $"the data directory of member {member} {IsOld}: put the newest one back, or {Rejoin}";
 
     /// <summary>Finds the reason of a refusal that came without a <see cref="PeerRefusal"/>.</summary>
     internal static PeerRefusal ReadFromOlderRelease(GrpcStatus refusal)

@@ -178,11 +178,12 @@ public sealed class WrongDataTests : IDisposable
         if (isOlderCopy)
         {
             await AssertFencedAsync(first, "stays fenced");
-            return;
         }
-
-        await StartAsync(first);
-        (await GetAsync(first)).Should().Be("backup");
+        else
+        {
+            await StartAsync(first);
+            (await GetAsync(first)).Should().Be("backup");
+        }
     }
 
     [Fact]
