@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
+using System.Text.Json.Nodes;
 using KvStore.Benchmarks;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
@@ -185,8 +186,8 @@ public sealed class OverloadSoakTests(ITestOutputHelper output)
     private void CheckLog(string[] log)
     {
         output.WriteLine(Invariant($"- a member logged {log.Length} warnings and errors"));
-        foreach (var line in log.Take(3))
-            output.WriteLine($"    {line}");
+        foreach (var lines in log.GroupBy(static line => (string?)JsonNode.Parse(line)!["msg"]))
+            output.WriteLine(Invariant($"    {lines.Count()} × {lines.Last()}"));
         var linesMax = LogLinesMax + (int)(LogLinesPerMinuteMax * _sinceOverload.Elapsed.TotalMinutes);
         Check(log.Length <= linesMax, $"a member logged {log.Length} lines, more than {linesMax}");
     }

@@ -279,6 +279,10 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
             case StartDecision.Refuse refusal:
                 Exit(refusal.Reason);
                 break;
+            // A copy is mounted only for seconds. Most of its waits are cut short, so that it restarts many times.
+            case StartDecision.Wait wait when Wrong?.Kind == WrongKind.RolledBack && World.Chance.Chance(3, 4):
+                Exit(wait.Reason);
+                break;
             case StartDecision.Start when Wrong is { Kind: WrongKind.RolledBack or WrongKind.Wiped }:
                 _run.Directories!.CheckFallenFence(this);
                 // The member's own directory returns later, and would lack what this directory acknowledges.
