@@ -81,7 +81,9 @@ public sealed class StallTests
         foreach (var follower in followers)
             follower.Process.Hang(_minute, "log");
         leader.Put("a", "1");
-        cluster.Run(TimeSpan.FromSeconds(2.5));
+        cluster.Run(TimeSpan.FromSeconds(1.5));
+        leader.Node!.Stall.Should().BeNull("a short pause must fail no health check");
+        cluster.Run(TimeSpan.FromSeconds(1));
         (leader.Node!.Stall?.Text).Should().Be("no majority has stored new entries for 2s");
     }
 

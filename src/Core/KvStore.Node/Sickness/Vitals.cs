@@ -17,12 +17,6 @@ namespace KvStore.Node;
 internal sealed class Vitals
 {
     /// <summary>
-    /// Receiving a snapshot may show no progress for this many election timeouts before it counts as stalled, because
-    /// it ends by flushing a whole memtable, which reports no progress.
-    /// </summary>
-    private const int SnapshotTimeouts = 5;
-
-    /// <summary>
     /// After this member has stalled for this many election timeouts, a slow peer counts as healthy, because it serves
     /// clients better than this member does.
     /// </summary>
@@ -41,10 +35,7 @@ internal sealed class Vitals
     {
         _options = options;
         for (var i = 0; i < _timers.Length; i++)
-            _timers[i] = new StallTimer(
-                options,
-                options.ElectionTimeout * ((StallKind)i == StallKind.Snapshot ? SnapshotTimeouts - 1 : 0)
-            );
+            _timers[i] = new StallTimer(options, options.ElectionTimeout * (TimeoutsUntil((StallKind)i) - 1));
     }
 
     /// <summary>
@@ -117,6 +108,17 @@ internal sealed class Vitals
             stall = found with { HasHealthyPeer = true };
         _verdict = health == MemberHealth.Healthy && stall is null ? Verdict.Healthy : new Verdict(health, stall);
     }
+
+    /// <summary>For how many election timeouts a part may show no progress.</summary>
+    private static int TimeoutsUntil(StallKind stall) =>
+        stall switch
+        {
+            // A snapshot ends by flushing a whole memtable, which reports no progress.
+            StallKind.Snapshot => 5,
+            // A commit needs two members in turn, and each may pause for nearly a timeout without being stalled.
+            StallKind.Commit => 2,
+            _ => 1,
+        };
 
     private StallTimer Timer(StallKind kind) => _timers[(int)kind];
 
