@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using KvStore.Grpc.Client;
 using KvStore.Testing;
 
@@ -47,10 +48,12 @@ public sealed class UnreadableStoreTests
             await File.WriteAllBytesAsync(table, []);
 
         // /readyz reads the truncated store, which makes the process exit without answering. If the exit takes over a
-        // second, /readyz reports an unresponsive store instead. The request throws in both cases.
+        // second, /readyz reports an unresponsive store instead. The request throws in both cases. HttpClient may
+        // retry on a connection that the ending process resets, and then throws the socket's error unwrapped.
         await Awaiting(() => http.GetStringAsync(new Uri($"http://{member.Endpoint}/readyz")))
             .Should()
-            .ThrowExactlyAsync<HttpRequestException>();
+            .ThrowAsync<Exception>()
+            .Where(static failure => failure is HttpRequestException || failure is SocketException);
         await again.Process.WaitForExitAsync(Timeouts.Usual);
         again.Process.ExitCode.Should().Be(1);
         again
