@@ -12,9 +12,10 @@ public abstract class PiecewiseAnswer(int pieceBytes) : EncodedAnswer
     /// </summary>
     internal int ChunkBytesMax => pieceBytes;
 
+    protected internal abstract bool HasNext { get; }
+
     /// <summary>
-    /// The next bytes, valid until the next call; empty at the end. An exception ends the call in the middle of its
-    /// message.
+    /// The next bytes, valid until the next call. An exception ends the call in the middle of its message.
     /// </summary>
     protected internal abstract ValueTask<ReadOnlyMemory<byte>> NextAsync();
 }

@@ -71,6 +71,8 @@ public sealed class LargeAnswerTests
 
     private sealed class EmptyPieces() : PiecewiseAnswer(128 * KiB)
     {
+        protected internal override bool HasNext => false;
+
         protected internal override ValueTask<ReadOnlyMemory<byte>> NextAsync() => default;
     }
 }

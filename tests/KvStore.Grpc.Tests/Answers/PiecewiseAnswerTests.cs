@@ -41,6 +41,8 @@ public sealed class PiecewiseAnswerTests
 
     private sealed class WaitingAnswer(Task<ReadOnlyMemory<byte>> next) : PiecewiseAnswer(PieceBytes)
     {
+        protected internal override bool HasNext => !next.IsCompleted;
+
         protected internal override ValueTask<ReadOnlyMemory<byte>> NextAsync() => new(next);
     }
 }

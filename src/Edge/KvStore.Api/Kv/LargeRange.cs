@@ -18,6 +18,8 @@ internal sealed class LargeRange(
 {
     private readonly ByteWriter _piece = bodies.Rent();
 
+    protected override bool HasNext => pieces.BytesLeft > 0;
+
     /// <summary>
     /// Reads the first piece before sending starts, because some gRPC clients do not understand an error in
     /// mid-message.
@@ -33,8 +35,7 @@ internal sealed class LargeRange(
     protected override async ValueTask<ReadOnlyMemory<byte>> NextAsync()
     {
         _piece.Clear();
-        if (pieces.BytesLeft > 0)
-            (await readPiece(_piece).ConfigureAwait(false)).ThrowIfRefused();
+        (await readPiece(_piece).ConfigureAwait(false)).ThrowIfRefused();
         return _piece.WrittenMemory;
     }
 

@@ -278,15 +278,13 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
             unflushed = await WritePieceAsync(_largeAnswer.Body, unflushed).ConfigureAwait(false);
         for (var i = 0; i < _largeAnswer?.Rest.Length; i++)
             unflushed = await WritePieceAsync(_largeAnswer.Rest.Span[i], unflushed).ConfigureAwait(false);
-        while (_largeAnswer is PiecewiseAnswer piecewise)
+        while (_largeAnswer is PiecewiseAnswer { HasNext: true } piecewise)
         {
             // Kestrel's output loop spins while a stream has unflushed bytes. A few such loops would hold all threads
             // of the pool, for which the next piece waits.
             if (unflushed > 0)
                 await EndChunkAsync().ConfigureAwait(false);
             var piece = await piecewise.NextAsync().ConfigureAwait(false);
-            if (piece.IsEmpty)
-                break;
             unflushed = await WritePieceAsync(piece, unflushed: 0).ConfigureAwait(false);
         }
 
