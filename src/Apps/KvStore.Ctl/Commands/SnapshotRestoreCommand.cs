@@ -32,7 +32,8 @@ internal static class SnapshotRestoreCommand
 
     /// <summary>
     /// Prints the --bump-revision that raises a snapshot's revision to that of the <see cref="RestoreClock"/>. That
-    /// also exceeds the revisions of earlier restores, which the snapshot cannot know of.
+    /// also exceeds the revisions of earlier restores, which the snapshot cannot know of. Only a raise to 16 digits by
+    /// an older release is higher; --above names it.
     /// </summary>
     public static Task BumpAsync(Invocation call)
     {

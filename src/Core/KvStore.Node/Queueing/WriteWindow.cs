@@ -33,6 +33,7 @@ public sealed class WriteWindow(long floorBytes, long bytesMax)
 
     private const int FloorPerReserve = 8;
     private const double ProbeBytesPerSecond = 512 << 10;
+    private const double ProbeDelayPerAge = 0.75;
 
     /// <summary>A write is small if it fits this often into the free reserve, so smaller writes still fit.</summary>
     private const int SmallWritesMin = 16;
@@ -56,7 +57,9 @@ public sealed class WriteWindow(long floorBytes, long bytesMax)
 
     /// <summary>Large probes back off as the oldest write in the log ages, or they would swamp a narrow link.</summary>
     public static TimeSpan ProbeDelay(long lastCost, TimeSpan age) =>
-        TimeSpan.FromSeconds(Math.Clamp(age.TotalSeconds * 0.75, 0.5, 0.5 + (lastCost / ProbeBytesPerSecond)));
+        TimeSpan.FromSeconds(
+            Math.Clamp(age.TotalSeconds * ProbeDelayPerAge, 0.5, 0.5 + (lastCost / ProbeBytesPerSecond))
+        );
 
     public long BytesAt(Instant now, TimeSpan wait) =>
         (long)Math.Min(Floor + (RateAt(now) * _idleShare * wait.TotalSeconds / WaitDivisor), bytesMax);
