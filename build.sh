@@ -65,8 +65,9 @@ Measure
     --etcd PATH              compare with this etcd; also for large, disk, kubernetes and overload
     --volume ext4|xfs        in any benchmark of members, give each a modelled cloud volume, and print the bytes
                              written; needs root, and installs gcc, libfuse3-dev and xfsprogs
-    --volume-mbps N, --volume-iops N, --volume-gigabytes N
-                             a volume has N (125) MB/s, N (3000) IOPS, and N (4) GiB, which it keeps in memory
+    --volume-mbps N, --volume-iops N, --volume-micros N, --volume-gigabytes N
+                             a volume has N (125) MB/s, N (3000) IOPS, a latency of N (500) microseconds, and N (4) GiB,
+                             which it keeps in memory
   bench release --earlier PATH
                              compare with an earlier kvstore
   bench large                a store of 50 GB; writes .cache/benchmarks-large.md

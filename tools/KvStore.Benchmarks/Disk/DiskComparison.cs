@@ -93,12 +93,28 @@ internal sealed class DiskComparison(DiskOptions options, VolumeModel volume)
             BacklogBytes: (cluster.WrittenBytes() - atEnd) / options.Members,
             volume
         );
-        var step = new DiskStep(result, writes, Math.Max(0, compactions.Done - 1), resting.Elapsed);
+        var step = new DiskStep(result, writes, Math.Max(0, compactions.Done - 1), resting.Elapsed)
+        {
+            FileBytesPerByte = await FileBytesAsync(cluster) / options.Members / (options.StoreMegabytes * 1e6),
+        };
         foreach (var note in DiskReport.Notes(step))
             Console.WriteLine($"- {note}");
         foreach (var failure in compactions.Failures)
             Console.WriteLine($"- {plan.Name}: a compaction failed: {failure}");
         return step;
+    }
+
+    /// <summary>The size of all members' stores on disk. In etcd, that is the size of the database.</summary>
+    private static async Task<double> FileBytesAsync(MeasuredCluster cluster)
+    {
+        var own = await cluster.SumAsync(static line =>
+            line.StartsWith("kvstore_store_files_size_in_bytes ", StringComparison.Ordinal)
+        );
+        return own > 0
+            ? own
+            : await cluster.SumAsync(static line =>
+                line.StartsWith("etcd_mvcc_db_total_size_in_bytes ", StringComparison.Ordinal)
+            );
     }
 }
 
@@ -111,4 +127,7 @@ internal sealed record DiskTrial(Side Side, DiskStep Best, DiskStep Scheduled);
 internal sealed record DiskStep(StepResult Result, DiskWrites Writes, int Compactions, TimeSpan UntilRest)
 {
     public OverloadStep Puts => Result.Step;
+
+    /// <summary>The size of the compacted store's files at rest, for each byte of its values.</summary>
+    public double FileBytesPerByte { get; init; }
 }

@@ -21,6 +21,7 @@ internal static class DiskReport
     private static readonly Figure[] _ofBoth =
     [
         new("bytes written for each byte stored", "N2", static step => step.Writes.Amplification),
+        new("files for each byte kept", "N2", static step => step.FileBytesPerByte),
         new("median, ms", "N1", static step => Millis(step, 50)),
         new("99 %, ms", "N0", static step => Millis(step, 99)),
         new("longest, ms", "N0", static step => Millis(step, 100)),

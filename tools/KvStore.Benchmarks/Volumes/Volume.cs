@@ -26,7 +26,7 @@ internal sealed class Volume : IDisposable
 
     public static async Task<Volume> MountAsync(VolumeModel model, string folder)
     {
-        int[] limits = [model.Gigabytes, model.MegabytesPerSecond, model.Iops, VolumeModel.LatencyMicros];
+        int[] limits = [model.Gigabytes, model.MegabytesPerSecond, model.Iops, model.LatencyMicros];
         var words = limits.Select(static limit => limit.ToString(CultureInfo.InvariantCulture));
         var path = Path.Combine(AppContext.BaseDirectory, "Volumes/volume.sh");
         // With setsid, Ctrl-C does not end the device under a mounted file system.

@@ -5,8 +5,6 @@ namespace KvStore.Benchmarks;
 /// <summary>A cloud volume without burst credit. The defaults are those of Amazon's gp3.</summary>
 internal sealed record VolumeModel
 {
-    public const int LatencyMicros = 500;
-
     /// <summary>
     /// The volume of every member that this process measures, or null for the machine's disk. It is set once, from the
     /// command line.
@@ -18,6 +16,8 @@ internal sealed record VolumeModel
     public int MegabytesPerSecond { get; init; } = 125;
 
     public int Iops { get; init; } = 3000;
+
+    public int LatencyMicros { get; init; } = 500;
 
     /// <summary>The size in GiB. Each block that was ever written takes memory.</summary>
     public int Gigabytes { get; init; } = 4;
@@ -48,7 +48,10 @@ internal sealed record VolumeModel
             "--volume" => this with { FileSystem = words.OneOf("ext4", "xfs") },
             "--volume-mbps" => this with { MegabytesPerSecond = words.Number(1, 10_000) },
             "--volume-iops" => this with { Iops = words.Number(1, 1_000_000) },
+            "--volume-micros" => this with { LatencyMicros = words.Number(1, 1_000_000) },
             "--volume-gigabytes" => this with { Gigabytes = words.Number(1, 1000) },
-            _ => throw words.Unknown("--volume ext4|xfs --volume-mbps N --volume-iops N --volume-gigabytes N"),
+            _ => throw words.Unknown(
+                "--volume ext4|xfs --volume-mbps N --volume-iops N --volume-micros N --volume-gigabytes N"
+            ),
         };
 }
