@@ -18,16 +18,19 @@ public sealed class BackgroundWorkTests : IDisposable
     public void Dispose() => _scratch.Dispose();
 
     /// <summary>
-    /// Each merge also rewrites the file that has both the last revisions and the first rows of the key table. All
-    /// sizes are a sixty-fourth of a member's.
+    /// In the unified layout, each merge also rewrites the file that has both the last revisions and the first rows of
+    /// the key table; files as large as the memory tables would give 2.0. All sizes are a sixty-fourth of a member's.
     /// </summary>
-    [Fact]
-    public async Task Merges_OfAGrowingStore_WriteEachValueAboutOnce()
+    [Theory]
+    [InlineData(StoreLayout.Unified, 0.8, 1.6)]
+    [InlineData(StoreLayout.Split, 0, 0.05)]
+    public async Task Merges_OfAGrowingStore_WriteLittle(StoreLayout layout, double timesMin, double timesMax)
     {
         const int Tables = 32;
         var directory = _scratch.NewPath();
         var options = new RocksStoreOptions
         {
+            Layout = layout,
             FirstTableBytes = 64 << 10,
             WriteBufferBytes = 1 << 20,
             TableFileBytes = 1 << 20,
@@ -45,13 +48,16 @@ public sealed class BackgroundWorkTests : IDisposable
         var log = await File.ReadAllTextAsync(Path.Combine(directory, "LOG"));
         var merges = Regex.Matches(log, "\"total_output_size\": (\\d+)");
         var merged = merges.Sum(static merge => double.Parse(merge.Groups[1].Value, CultureInfo.InvariantCulture));
-        (merged / (Tables * TableBytes)).Should().BeInRange(0.8, 1.6, "files as large as the memory tables give 2.0");
+        (merged / (Tables * TableBytes)).Should().BeInRange(timesMin, timesMax);
     }
 
     [Fact]
     public void Backlog_CountsTheFlushedTables_UntilTheyAreMerged()
     {
-        using var store = RocksOrderedStore.Open(_scratch.NewPath(), new RocksStoreOptions());
+        using var store = RocksOrderedStore.Open(
+            _scratch.NewPath(),
+            new RocksStoreOptions { Layout = StoreLayout.Unified }
+        );
         FlushTable(store);
         FlushTable(store);
         store.Backlog.TablesToMerge.Should().Be(2);

@@ -12,6 +12,11 @@ namespace KvStore.RocksDb.Tests;
 /// </summary>
 public sealed class IndependentBindingTests : IDisposable
 {
+    private static readonly RocksStoreOptions _unified = RocksOrderedStoreContractTests.Small with
+    {
+        Layout = StoreLayout.Unified,
+    };
+
     private readonly ScratchDirectory _scratch = new();
     private readonly SortedDictionary<byte[], byte[]> _model = new(OrderedStoreModel.ByBytes);
 
@@ -24,15 +29,7 @@ public sealed class IndependentBindingTests : IDisposable
     public void ClosedStore_IsReadByRocksDbSharp(RocksCompression compression, int seed)
     {
         var directory = _scratch.NewPath();
-        using (
-            var store = RocksOrderedStore.Open(
-                directory,
-                RocksOrderedStoreContractTests.Small with
-                {
-                    Compression = compression,
-                }
-            )
-        )
+        using (var store = RocksOrderedStore.Open(directory, _unified with { Compression = compression }))
         {
             Fill(store, new Prng((ulong)seed));
             store.Merge();
@@ -45,7 +42,7 @@ public sealed class IndependentBindingTests : IDisposable
     public void Checkpoint_OfAnOpenStore_IsReadByRocksDbSharp()
     {
         var copy = _scratch.NewPath();
-        using var store = RocksOrderedStore.Open(_scratch.NewPath(), RocksOrderedStoreContractTests.Small);
+        using var store = RocksOrderedStore.Open(_scratch.NewPath(), _unified);
         Fill(store, new Prng(4));
         store.Checkpoint(copy);
         AssertHoldsTheModel(copy);
@@ -71,7 +68,7 @@ public sealed class IndependentBindingTests : IDisposable
             }
         }
 
-        using var store = RocksOrderedStore.Open(directory, RocksOrderedStoreContractTests.Small);
+        using var store = RocksOrderedStore.Open(directory, _unified);
         OrderedStoreModel.AssertEqual(_model, store, prng);
     }
 

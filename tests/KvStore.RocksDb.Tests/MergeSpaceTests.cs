@@ -24,7 +24,7 @@ public sealed class MergeSpaceTests : IDisposable
     public void Merge_NeedsTheSizeOfAllFilesAndTheReserveOfTheLog()
     {
         var free = long.MaxValue;
-        var options = new RocksStoreOptions { FreeBytes = _ => free };
+        var options = new RocksStoreOptions { Layout = StoreLayout.Unified, FreeBytes = _ => free };
         using var store = RocksOrderedStore.Open(_scratch.NewPath(), options);
         Fill(store, seed: 1);
         store.Merge();

@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using KvStore.Platform;
 using KvStore.Primitives;
+using KvStore.Testing;
 
 namespace KvStore.RocksDb.Tests;
 
@@ -39,7 +40,7 @@ internal static class NumberedBatches
     public static int AssertIsAPrefix(IOrderedStore store)
     {
         var last = Last(store);
-        using var scan = store.Scan("k"u8, "l"u8);
+        using var scan = store.Scan("R"u8, "S"u8);
         for (var number = Math.Max(1, last - Kept + 1); number <= last; number++)
         {
             scan.MoveNext().Should().BeTrue();
@@ -54,16 +55,10 @@ internal static class NumberedBatches
     private static int Last(IOrderedStore store)
     {
         var counter = new ByteWriter();
-        return store.TryGet("n"u8, counter) ? BinaryPrimitives.ReadInt32BigEndian(counter.WrittenSpan[1..]) : 0;
+        return store.TryGet("n"u8, counter) ? BinaryPrimitives.ReadInt32BigEndian(counter.WrittenSpan[5..]) : 0;
     }
 
-    private static byte[] Key(int number)
-    {
-        var key = new byte[5];
-        key[0] = (byte)'k';
-        BinaryPrimitives.WriteInt32BigEndian(key.AsSpan(1), number);
-        return key;
-    }
+    private static byte[] Key(int number) => OrderedStoreModel.RevisionKey((ulong)Math.Max(number, 0), sub: 0);
 
     private static byte[] Value(int number)
     {

@@ -13,8 +13,6 @@ public sealed class RocksLibraryTests
             var shipped in new[]
             {
                 "librocksdb.so",
-                "librocksdb.so.7.8",
-                "librocksdb.so.8.9",
                 "librocksdb.so.9.10",
                 "librocksdb.so.9",
                 "librocksdb.so.10.2",
@@ -22,7 +20,7 @@ public sealed class RocksLibraryTests
             }
         )
             names.Should().Contain(shipped);
-        names.Should().NotContain("librocksdb.so.7.7");
+        names.Should().NotContain("librocksdb.so.9.3", "it lacks options and functions that the store uses");
         names.Distinct().Should().HaveCount(names.Count);
     }
 

@@ -1,32 +1,38 @@
 using KvStore.Platform;
 using KvStore.Primitives;
+using KvStore.Testing;
 
 namespace KvStore.RocksDb.Tests;
 
 /// <summary>D10: damage on disk is reported as corruption and never served.</summary>
-public sealed class RocksOrderedStoreDamageTests : IDisposable
+public abstract class RocksOrderedStoreDamageTests : IDisposable
 {
     private const int Records = 400;
     private readonly ScratchDirectory _scratch = new();
     private readonly string _directory;
 
-    public RocksOrderedStoreDamageTests()
+    protected RocksOrderedStoreDamageTests(StoreLayout layout)
     {
         _directory = _scratch.NewPath();
-        using var store = RocksOrderedStore.Open(_directory, RocksOrderedStoreContractTests.Small);
+        using var store = RocksOrderedStore.Open(_directory, new RocksStoreOptions { Layout = layout });
         var batch = new StoreBatch();
         for (var number = 0; number < Records; number++)
             batch.Put(Key(number), Value(number));
+        batch.Put("k"u8, []);
         store.Write(batch);
         store.Flush();
     }
 
-    public void Dispose() => _scratch.Dispose();
+    public void Dispose()
+    {
+        _scratch.Dispose();
+        GC.SuppressFinalize(this);
+    }
 
     [Fact]
     public void TableFile_OneBitFlippedAnywhere_IsCorruptOrHarmless()
     {
-        var table = Directory.GetFiles(_directory, "*.sst").Should().ContainSingle().Which;
+        var table = FileOfValues();
         var original = File.ReadAllBytes(table);
         var prng = new Prng(10);
         var detected = 0;
@@ -47,7 +53,7 @@ public sealed class RocksOrderedStoreDamageTests : IDisposable
     [Fact]
     public void TryGetMany_DamagedBlock_IsCorruptAndReported()
     {
-        var table = Directory.GetFiles(_directory, "*.sst").Should().ContainSingle().Which;
+        var table = FileOfValues();
         var content = File.ReadAllBytes(table);
         content[content.Length / 2] ^= 1;
         File.WriteAllBytes(table, content);
@@ -91,6 +97,22 @@ public sealed class RocksOrderedStoreDamageTests : IDisposable
         }
 
         detected.Should().BeGreaterThan(files[manifest].Length / 7 / 2);
+    }
+
+    /// <summary>In the split layout, a flush adds a record for each family, and only both together count.</summary>
+    [Fact]
+    public void Manifest_CutWithinItsLastFlush_HasAllOfThatFlushOrNothing()
+    {
+        var files = Directory.GetFiles(_directory).ToDictionary(static path => path, File.ReadAllBytes);
+        var manifest = Directory.GetFiles(_directory, "MANIFEST-*").Should().ContainSingle().Which;
+        var firstKeyAt = files[manifest].AsSpan().IndexOf(Key(0));
+        for (var length = firstKeyAt; length < files[manifest].Length; length += 29)
+        {
+            Array.ForEach(Directory.GetFiles(_directory), File.Delete);
+            foreach (var (path, content) in files)
+                File.WriteAllBytes(path, path == manifest ? content[..length] : content);
+            ReadsRightOrThrowsCorrupt(mayBeEmpty: true).Should().BeTrue();
+        }
     }
 
     [Fact]
@@ -154,7 +176,10 @@ public sealed class RocksOrderedStoreDamageTests : IDisposable
             .ThrowExactly<StorageException>();
     }
 
-    private static byte[] Key(int number) => [(byte)'r', (byte)(number >> 8), (byte)number];
+    private static byte[] Key(int number) => OrderedStoreModel.RevisionKey((ulong)number, sub: 0);
+
+    private string FileOfValues() =>
+        Directory.GetFiles(_directory, "*.sst").MaxBy(static file => new FileInfo(file).Length)!;
 
     private static byte[] Value(int number)
     {
@@ -204,6 +229,12 @@ public sealed class RocksOrderedStoreDamageTests : IDisposable
             scan.Value.SequenceEqual(Value(number)).Should().BeTrue();
         }
 
+        scan.MoveNext().Should().BeTrue();
+        scan.Key.SequenceEqual("k"u8).Should().BeTrue();
         scan.MoveNext().Should().BeFalse();
     }
 }
+
+public sealed class UnifiedLayoutDamageTests() : RocksOrderedStoreDamageTests(StoreLayout.Unified);
+
+public sealed class SplitLayoutDamageTests() : RocksOrderedStoreDamageTests(StoreLayout.Split);

@@ -22,13 +22,17 @@ public sealed class RocksOrderedStoreKillTests : IDisposable
     /// the store.
     /// </summary>
     [Theory]
-    [InlineData(1, 7)]
-    [InlineData(2, 100)]
-    [InlineData(3, 1500)]
-    public void Store_KilledAgainAndAgain_IsAPrefixThatHoldsEveryFlush(int seed, int flushEvery)
+    [InlineData(1, 7, StoreLayout.Unified)]
+    [InlineData(2, 100, StoreLayout.Unified)]
+    [InlineData(3, 1500, StoreLayout.Unified)]
+    [InlineData(1, 7, StoreLayout.Split)]
+    [InlineData(2, 100, StoreLayout.Split)]
+    [InlineData(3, 1500, StoreLayout.Split)]
+    public void Store_KilledAgainAndAgain_IsAPrefixThatHoldsEveryFlush(int seed, int flushEvery, StoreLayout layout)
     {
         var prng = new Prng((ulong)seed);
         var directory = _scratch.NewPath();
+        RocksOrderedStore.Open(directory, new RocksStoreOptions { Layout = layout }).Dispose();
         var flushed = 0;
         for (var round = 0; round < 4; round++)
         {

@@ -75,20 +75,18 @@ internal sealed class StoreCatalog
     }
 
     /// <summary>
-    /// Removes stores that earlier processes left behind. Does nothing while <see cref="LogBegins"/> is set: no start
-    /// has checked the current store against the log yet, so an older store may be the last valid one.
+    /// Removes stores that earlier processes left behind. While <see cref="LogBegins"/> is set, it keeps those that are
+    /// older than the current store: no start has checked that store against the log, so one of them may be needed.
     /// </summary>
     public void RemoveLeftBehind()
     {
-        if (LogBegins is not null)
-            return;
         foreach (var name in _files.List(_directory))
         {
             if (IsUnfinishedCopy(name))
                 TryRemove(Path(name), _files.DeleteDirectory);
         }
 
-        var removed = _discard.RemoveWhere(name => TryRemove(Path(name), _stores.Destroy));
+        var removed = _discard.RemoveWhere(name => !MayBeNeeded(name) && TryRemove(Path(name), _stores.Destroy));
         if (removed == 0)
             return;
         Save();
@@ -133,7 +131,7 @@ internal sealed class StoreCatalog
         try
         {
             copied?.Checkpoint(path);
-            return (path, _stores.Open(path));
+            return (path, _stores.OpenLike(path, Current));
         }
         catch (StorageException)
         {
@@ -229,6 +227,13 @@ internal sealed class StoreCatalog
         }
     }
 
+    private bool MayBeNeeded(string name) => LogBegins is not null && NumberOf(name) < NumberOf(_current);
+
+    private static ulong NumberOf(string name) =>
+        ulong.TryParse(name.AsSpan(StoreName.Length), NumberStyles.None, CultureInfo.InvariantCulture, out var number)
+            ? number
+            : 0;
+
     private string Path(string name) => _directory + "/" + name;
 
     private static bool IsUnfinishedCopy(string name) =>
@@ -264,8 +269,7 @@ internal sealed class StoreCatalog
                 _current = name;
             else
                 _discard.Add(name);
-            if (ulong.TryParse(name.AsSpan(3), NumberStyles.None, CultureInfo.InvariantCulture, out var number))
-                _number = Math.Max(_number, number);
+            _number = Math.Max(_number, NumberOf(name));
         }
     }
 

@@ -101,6 +101,12 @@ public interface IOrderedStoreProvider
     /// <summary>Opens the store in a directory, or creates an empty one.</summary>
     IOrderedStore Open(string directory);
 
+    /// <summary>
+    /// Like <see cref="Open"/>, but a new store gets the format of the store in the directory <paramref name="model"/>,
+    /// if there is one. Every release that reads the model then reads its replacement, too.
+    /// </summary>
+    IOrderedStore OpenLike(string directory, string model) => Open(directory);
+
     /// <summary>Removes a store and its directory. The store must be closed.</summary>
     void Destroy(string directory);
 }

@@ -8,18 +8,22 @@ internal static class BacklogProperties
 {
     private const string StallLabel = "Cumulative stall: ";
 
-    public static long TablesToFlush(DatabaseHandle database) =>
-        database.Property("rocksdb.num-immutable-mem-table\0"u8);
+    /// <summary>The full memory tables of a family, plus the used part of its current one.</summary>
+    public static double MemoryTables(ColumnFamily family, long bufferBytes)
+    {
+        var currentBytes = family.Property("rocksdb.cur-size-active-mem-table\0"u8);
+        return TablesToFlush(family) + Math.Min((double)currentBytes / bufferBytes, 1);
+    }
 
-    public static long TablesToMerge(DatabaseHandle database) =>
-        long.Parse(database.TextProperty("rocksdb.num-files-at-level0\0"u8), CultureInfo.InvariantCulture);
+    public static long TablesToMerge(ColumnFamily family) =>
+        long.Parse(family.TextProperty("rocksdb.num-files-at-level0\0"u8), CultureInfo.InvariantCulture);
 
     public static StoreBacklog Read(DatabaseHandle database) =>
         new(
-            TablesToFlush: TablesToFlush(database),
-            TablesToMerge: TablesToMerge(database),
-            BytesToMerge: database.Property("rocksdb.estimate-pending-compaction-bytes\0"u8),
-            WriteDelay: StallOf(database.TextProperty("rocksdb.dbstats\0"u8))
+            TablesToFlush: database.Families.Max(TablesToFlush),
+            TablesToMerge: database.Families.Max(TablesToMerge),
+            BytesToMerge: database.Tables.Property("rocksdb.estimate-pending-compaction-bytes\0"u8),
+            WriteDelay: StallOf(database.Statistics)
         );
 
     /// <summary>
@@ -40,4 +44,6 @@ internal static class BacklogProperties
 
         return TimeSpan.FromSeconds(seconds);
     }
+
+    private static long TablesToFlush(ColumnFamily family) => family.Property("rocksdb.num-immutable-mem-table\0"u8);
 }

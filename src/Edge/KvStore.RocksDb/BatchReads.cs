@@ -33,14 +33,31 @@ internal sealed class BatchReads(DatabaseHandle database, RocksStoreOptions opti
     private uint _groups;
 
     /// <summary>Implements <see cref="IOrderedStore.TryGetMany"/>.</summary>
-    public bool TryRead(ReadOnlySpan<byte> keys, ReadOnlySpan<ValuePlace> places, Span<byte> destination)
+    public bool TryRead(
+        ReadOnlySpan<byte> keys,
+        ReadOnlySpan<ValuePlace> places,
+        Span<byte> destination,
+        DeletionMarks marks
+    )
     {
         while (!places.IsEmpty)
         {
-            var count = GroupLength(places, _keysMax);
-            var keyBytes = keys.Length / places.Length * count;
+            var keyLength = keys.Length / places.Length;
+            var family = database.FamilyOf(keys[..keyLength]);
+            var countMax = GroupLength(places, _keysMax);
+            var count = 0;
+            for (; count < countMax; count++)
+            {
+                var key = keys.Slice(count * keyLength, keyLength);
+                if (marks.Contains(key))
+                    return false;
+                if (database.FamilyOf(key) != family)
+                    break;
+            }
+
+            var keyBytes = keyLength * count;
             var read = Interlocked.Increment(ref _groups) % GroupsPerFill == 0 ? _filling : _passing;
-            if (!database.TryGetMany(read, keys[..keyBytes], places[..count], destination))
+            if (!family.TryGetMany(read, keys[..keyBytes], places[..count], destination))
                 return false;
             keys = keys[keyBytes..];
             places = places[count..];

@@ -5,7 +5,7 @@ namespace KvStore.RocksDb;
 
 /// <summary>
 /// Finds the RocksDB library: beside this assembly (ADR 0019), or else the system's. Only -dev packages have an
-/// unversioned file name, so it tries each version with the required C API (7.8 and later).
+/// unversioned file name, so it tries each version with the required C API (9.4 and later).
 /// </summary>
 public static class RocksLibrary
 {
@@ -35,13 +35,13 @@ public static class RocksLibrary
     internal static IEnumerable<string> Candidates(bool macOs)
     {
         yield return macOs ? "librocksdb.dylib" : "librocksdb.so";
-        foreach (var (major, minorMax) in new[] { (7, 10), (8, 11), (9, 11), (10, 20), (11, 20) })
+        foreach (var (major, minorMax) in new[] { (9, 11), (10, 20), (11, 20) })
         {
-            for (var minor = minorMax; minor >= (major == 7 ? 8 : 0); minor--)
+            for (var minor = minorMax; minor >= (major == 9 ? 4 : 0); minor--)
                 yield return Versioned(macOs, $"{major}.{minor}");
         }
 
-        foreach (var major in new[] { "11", "10", "9", "8" })
+        foreach (var major in new[] { "11", "10", "9" })
             yield return Versioned(macOs, major);
     }
 
@@ -57,8 +57,8 @@ public static class RocksLibrary
         }
 
         throw new DllNotFoundException(
-            "librocksdb was not found: copy the one for this kind of machine beside this program, or install version 7.8 or later: "
-                + "'apt install librocksdb-dev' (Debian, Ubuntu), 'dnf install rocksdb' (Fedora), 'apk add rocksdb' (Alpine), 'brew install rocksdb' (macOS)."
+            "librocksdb was not found: copy the one for this kind of machine beside this program, or install version 9.4 or later: "
+                + "'apt install librocksdb-dev' (Debian 13), 'dnf install rocksdb' (Fedora), 'apk add rocksdb' (Alpine), 'brew install rocksdb' (macOS)."
         );
     }
 

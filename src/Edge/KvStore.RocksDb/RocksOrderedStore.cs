@@ -7,8 +7,8 @@ using KvStore.Platform.Linux;
 namespace KvStore.RocksDb;
 
 /// <summary>
-/// An ordered store in RocksDB, with RocksDB's own log turned off. It uses a single column family, because only then
-/// does a crash lose just the last batches.
+/// An ordered store in RocksDB, with RocksDB's own log turned off. In either <see cref="StoreLayout"/>, a crash loses
+/// just the last batches.
 /// </summary>
 /// <remarks>
 /// A flush is durable when it returns (tables, then the manifest, each synced). RocksDB also flushes full memory
@@ -37,45 +37,58 @@ public sealed class RocksOrderedStore : IOrderedStore
     private readonly WriteOptionsHandle _writeOptions = new();
     private readonly ReadOptionsHandle _pointRead = new(upperBoundExclusive: [], fillCache: true, aheadBytes: 0);
     private readonly ReadOptionsHandle _cachedRead = ReadOptionsHandle.WithoutDisk();
-    private readonly FlushOptionsHandle _flushOptions = new();
-    private readonly CompactOptionsHandle _mergeOptions = new();
     private readonly BatchReads _batches;
+    private readonly CancellationTokenSource _closing = new();
+
+    /// <summary>Held during a merge or a cleaning.</summary>
     private readonly Lock _merge = new();
-    private TableSizes _tables;
-    private WaitingTables _waiting;
+
+    // These three are null in the unified layout.
+    private readonly SplitFamilies? _split;
+    private readonly ValueCleaner? _cleaner;
+    private readonly CleaningThread? _cleaning;
+
+    private FamilySizes _sizes;
     private LargeValues _large;
     private long _bytesSinceResize;
     private bool _isMerging;
     private bool _isClosed;
 
-    private RocksOrderedStore(
-        DatabaseHandle database,
-        RocksCompression compression,
-        string directory,
-        RocksStoreOptions options
-    )
+    private RocksOrderedStore(DatabaseHandle database, FamilySizes sizes, string directory, RocksStoreOptions options)
     {
         _database = database;
+        _sizes = sizes;
         _directory = directory;
         _options = options;
         _batches = new BatchReads(database, options);
-        Compression = compression;
+        if (Layout == StoreLayout.Unified)
+            return;
+        try
+        {
+            _split = new SplitFamilies(database, _writeOptions, options);
+        }
+        catch (StorageException)
+        {
+            Dispose();
+            throw;
+        }
+
+        _cleaner = new ValueCleaner(_split, database.Values, directory, options);
+        _cleaning = new CleaningThread(Clean, options.CleaningPause, _closing.Token);
     }
+
+    public StoreLayout Layout => _sizes.Layout;
 
     /// <summary>
     /// The compression of new files: <see cref="RocksCompression.None"/> if the library does not support the requested
     /// one.
     /// </summary>
-    public RocksCompression Compression { get; }
+    public RocksCompression Compression => _options.Compression;
 
     /// <summary>Called when the store has been disposed.</summary>
     public Action? Closed { get; set; }
 
-    public StoreSizes Sizes =>
-        new(
-            _database.Property("rocksdb.total-sst-files-size\0"u8)
-                + _database.Property("rocksdb.cur-size-all-mem-tables\0"u8)
-        );
+    public StoreSizes Sizes => new(_database.Families.Sum(BytesOf));
 
     public StoreBacklog Backlog => BacklogProperties.Read(_database);
 
@@ -86,12 +99,16 @@ public sealed class RocksOrderedStore : IOrderedStore
             // A limit would only delay the full table that lets the merges begin.
             if (!_isMerging)
                 return null;
-            var currentBytes = _database.Property("rocksdb.cur-size-active-mem-table\0"u8);
-            var currentPart = Math.Min((double)currentBytes / _tables.WriteBufferBytes, 1);
-            var memoryTables = BacklogProperties.TablesToFlush(_database) + currentPart;
-            return BacklogLimit.For(memoryTables, BacklogProperties.TablesToMerge(_database), _waiting);
+            var memoryTables = Math.Max(
+                BacklogProperties.MemoryTables(_database.Tables, _sizes.TablesBufferBytes),
+                BacklogProperties.MemoryTables(_database.Values, _sizes.ValuesBufferBytes)
+            );
+            var tablesToMerge = _database.Families.Max(BacklogProperties.TablesToMerge);
+            return BacklogLimit.For(memoryTables, tablesToMerge, _sizes.Waiting);
         }
     }
+
+    internal DeletionMarks Marks => _split?.Marks ?? DeletionMarks.None;
 
     /// <summary>Opens the store, creating its directory and parents if needed.</summary>
     public static RocksOrderedStore Open(string directory, RocksStoreOptions options)
@@ -101,11 +118,11 @@ public sealed class RocksOrderedStore : IOrderedStore
         StoreDirectory.Prepare(directory);
         try
         {
-            return Open(directory, options, options.Compression);
+            return Open(directory, options, isReadOnly: false);
         }
         catch (StorageException refused) when (IsMissingCompression(refused, options))
         {
-            return Open(directory, options, RocksCompression.None);
+            return Open(directory, options with { Compression = RocksCompression.None }, isReadOnly: false);
         }
     }
 
@@ -119,7 +136,7 @@ public sealed class RocksOrderedStore : IOrderedStore
             return null;
         StoreDirectory.Prepare(directory);
         return File.Exists(Path.Combine(directory, "CURRENT"))
-            ? Open(directory, new RocksStoreOptions(), RocksCompression.None, isReadOnly: true)
+            ? Open(directory, new RocksStoreOptions { Compression = RocksCompression.None }, isReadOnly: true)
             : null;
     }
 
@@ -128,8 +145,10 @@ public sealed class RocksOrderedStore : IOrderedStore
         var started = Stopwatch.GetTimestamp();
         if (batch.Count > 0)
         {
-            using var native = new WriteBatchHandle(batch.Encoded());
-            _database.Write(_writeOptions, native);
+            if (_split is null)
+                WriteUnified(batch);
+            else if (_split.Write(batch))
+                _cleaning!.Wake();
             _large.OnWritten(batch);
             Resize(batch.Length);
         }
@@ -137,11 +156,17 @@ public sealed class RocksOrderedStore : IOrderedStore
         _options.Written?.Invoke(Stopwatch.GetElapsedTime(started));
     }
 
+    private void WriteUnified(StoreBatch batch)
+    {
+        using var native = new WriteBatchHandle(batch.Encoded());
+        _database.Write(_writeOptions, native);
+    }
+
     public bool TryGet(ReadOnlySpan<byte> key, IBufferWriter<byte> destination)
     {
         try
         {
-            return _database.TryGet(_pointRead, key, destination);
+            return !Marks.Contains(key) && _database.FamilyOf(key).TryGet(_pointRead, key, destination);
         }
         catch (StorageException failed)
         {
@@ -151,13 +176,13 @@ public sealed class RocksOrderedStore : IOrderedStore
     }
 
     public bool TryGetFromMemory(ReadOnlySpan<byte> key, IBufferWriter<byte> destination) =>
-        _database.TryGetCached(_cachedRead, key, destination);
+        !Marks.Contains(key) && _database.FamilyOf(key).TryGetCached(_cachedRead, key, destination);
 
     public bool TryGetMany(ReadOnlySpan<byte> keys, ReadOnlySpan<ValuePlace> places, Span<byte> destination)
     {
         try
         {
-            return _batches.TryRead(keys, places, destination);
+            return _batches.TryRead(keys, places, destination, Marks);
         }
         catch (StorageException failed)
         {
@@ -172,18 +197,20 @@ public sealed class RocksOrderedStore : IOrderedStore
     public IStoreScan ScanAhead(ReadOnlySpan<byte> fromInclusive, ReadOnlySpan<byte> toExclusive) =>
         new AheadScan(Scan(fromInclusive, toExclusive, GrowingReadBytes));
 
-    private RocksScan Scan(ReadOnlySpan<byte> fromInclusive, ReadOnlySpan<byte> toExclusive, int readBytes)
+    private IStoreScan Scan(ReadOnlySpan<byte> fromInclusive, ReadOnlySpan<byte> toExclusive, int readBytes)
     {
         // A scan reads each block once, so its blocks must not replace those of point reads in the cache.
         using var options = new ReadOptionsHandle(toExclusive, fillCache: false, readBytes);
-        return new RocksScan(new IteratorHandle(_database, options), fromInclusive, _options.ReadFailed);
+        return _split?.Scan(fromInclusive, toExclusive, options)
+            ?? new RocksScan(IteratorHandle.Open(_database.Tables, options), fromInclusive, _options.ReadFailed);
     }
 
     public void Flush()
     {
         BeginMerging();
         var started = Stopwatch.GetTimestamp();
-        _database.Flush(_flushOptions);
+        _database.Flush();
+        _cleaning?.Wake();
         _options.Flushed?.Invoke(Stopwatch.GetElapsedTime(started));
     }
 
@@ -200,11 +227,15 @@ public sealed class RocksOrderedStore : IOrderedStore
             before = Sizes.TotalBytes;
             try
             {
-                MergeFiles(before);
+                MergeFiles();
             }
             catch (StorageException refused)
             {
                 failed = refused;
+            }
+            catch (OperationCanceledException)
+            {
+                return;
             }
 
             after = Sizes.TotalBytes;
@@ -238,32 +269,48 @@ public sealed class RocksOrderedStore : IOrderedStore
 
     public void Dispose()
     {
-        if (!_database.IsClosed)
-            _database.EndMerges();
+        if (Interlocked.Exchange(ref _isClosed, true))
+            return;
+        _closing.Cancel();
+        _database.EndMerges();
+        _cleaning?.Dispose();
         lock (_merge)
-            _isClosed = true;
-        _database.Dispose();
-        _mergeOptions.Dispose();
+            _database.Dispose();
+        _split?.Dispose();
+        _closing.Dispose();
         _writeOptions.Dispose();
         _pointRead.Dispose();
         _cachedRead.Dispose();
         _batches.Dispose();
-        _flushOptions.Dispose();
         Closed?.Invoke();
+    }
+
+    /// <inheritdoc cref="ValueCleaner.CleanDue"/>
+    internal bool Clean()
+    {
+        lock (_merge)
+            return _cleaner?.CleanDue(_closing.Token) ?? false;
     }
 
     private void CopyRecords(string directory)
     {
         RequireSpace(Sizes.TotalBytes, "copy");
-        using var copy = Open(directory, _options with { Written = null, Flushed = null });
+        using var copy = Open(directory, _options with { Layout = Layout, Written = null, Flushed = null });
         StoreRecords.Copy(this, copy);
     }
 
-    private void MergeFiles(long bytes)
+    private void MergeFiles()
     {
+        _cleaner?.CleanAll(_closing.Token);
         // The old files stay until the new ones are written.
-        RequireSpace(bytes, "merge");
-        _database.Merge(_mergeOptions);
+        RequireSpace(BytesOf(_database.Tables), "merge");
+        _database.Tables.Merge(first: [], last: []);
+    }
+
+    private static long BytesOf(ColumnFamily family)
+    {
+        var fileBytes = family.Property("rocksdb.total-sst-files-size\0"u8);
+        return fileBytes + family.Property("rocksdb.cur-size-all-mem-tables\0"u8);
     }
 
     /// <summary>
@@ -285,63 +332,40 @@ public sealed class RocksOrderedStore : IOrderedStore
     private void Resize(int writtenBytes)
     {
         _bytesSinceResize += writtenBytes;
-        if (_bytesSinceResize < _tables.WriteBufferBytes)
+        if (_bytesSinceResize < _sizes.Tables.WriteBufferBytes)
             return;
         _bytesSinceResize = 0;
         BeginMerging();
-        var fileBytes = _database.Property("rocksdb.live-sst-files-size\0"u8);
+        var fileBytes = _database.Total("rocksdb.live-sst-files-size\0"u8);
         _options.SharedCache?.GrowFor(fileBytes);
         var wanted = TableSizes.For(fileBytes, _options);
-        if (!_tables.ShouldBecome(wanted))
-            wanted = _tables;
+        if (!_sizes.Tables.ShouldBecome(wanted))
+            wanted = _sizes.Tables;
         var waiting = WaitingTables.For(wanted.WriteBufferBytes, _options.WaitingTablesMax, _large.Tables);
         _large.OnNextTable();
-        if ((wanted, waiting) == (_tables, _waiting))
+        if ((wanted, waiting) == (_sizes.Tables, _sizes.Waiting))
             return;
-        _tables = wanted;
-        _waiting = waiting;
-        wanted.ApplyTo(_database, waiting);
+        _sizes = _sizes with { Tables = wanted, Waiting = waiting };
+        _sizes.ApplyTo(_database);
     }
 
     private void BeginMerging()
     {
         if (!Interlocked.Exchange(ref _isMerging, true))
-            _database.SetOptions(("disable_auto_compactions", "false"));
+            _database.Tables.SetOptions(("disable_auto_compactions", "false"));
     }
 
-    private static RocksOrderedStore Open(
-        string directory,
-        RocksStoreOptions options,
-        RocksCompression compression,
-        bool isReadOnly = false
-    )
+    private static RocksOrderedStore Open(string directory, RocksStoreOptions options, bool isReadOnly)
     {
-        var fileBytes = new DirectoryInfo(directory)
-            .EnumerateFiles("*.sst")
-            .Sum(static file => file.Exists ? file.Length : 0);
-        var tables = TableSizes.For(fileBytes, options);
+        var files = new DirectoryInfo(directory).GetFiles("*.sst");
+        var fileBytes = files.Sum(static file => file.Exists ? file.Length : 0);
         options.SharedCache?.GrowFor(fileBytes);
-        var sized = options with
-        {
-            WriteBufferBytes = tables.WriteBufferBytes,
-            TableFileBytes = tables.TableFileBytes,
-            LevelBaseBytes = tables.LevelBaseBytes,
-        };
-        using var native = OpenOptions.Create(sized, compression);
-        OpenOptions.SetOpeningThreads(
-            native,
-            Directory.EnumerateFiles(directory, "*.sst").Take(OpenOptions.OpeningThreadsMax).Count()
-        );
-        return new RocksOrderedStore(
-            DatabaseHandle.Open(native, directory, isReadOnly),
-            compression,
-            directory,
-            options
-        )
-        {
-            _tables = tables,
-            _waiting = WaitingTables.For(tables.WriteBufferBytes, options.WaitingTablesMax, largeTables: 0),
-        };
+        var layout = StoreDirectory.LayoutOf(directory) ?? options.Layout ?? StoreLayout.Split;
+        var tables = TableSizes.For(fileBytes, options);
+        var waiting = WaitingTables.For(tables.WriteBufferBytes, options.WaitingTablesMax, largeTables: 0);
+        var sizes = new FamilySizes(layout, tables, waiting, options.WriteBufferBytes);
+        using var native = new OpenOptions(options, sizes, files.Length);
+        return new RocksOrderedStore(DatabaseHandle.Open(native, directory, isReadOnly), sizes, directory, options);
     }
 
     // True if the library lacks the requested compression. RocksDB checks that before it changes any file
@@ -349,45 +373,4 @@ public sealed class RocksOrderedStore : IOrderedStore
     private static bool IsMissingCompression(StorageException refused, RocksStoreOptions options) =>
         options.Compression != RocksCompression.None
         && refused.Message.Contains("is not linked with the binary", StringComparison.Ordinal);
-}
-
-public sealed class RocksOrderedStoreProvider : IOrderedStoreProvider
-{
-    private readonly RocksStoreOptions _options;
-
-    public RocksOrderedStoreProvider(RocksStoreOptions options)
-    {
-        options.Validate();
-        _options = options;
-    }
-
-    /// <summary>
-    /// Hears the directory of a store that cannot be read, or is found damaged when it is opened. Any thread.
-    /// </summary>
-    public Action<string, StorageException>? ReadFailed { get; init; }
-
-    public IOrderedStore Open(string directory)
-    {
-        void Report(StorageException failed) => ReadFailed?.Invoke(directory, failed);
-
-        try
-        {
-            return RocksOrderedStore.Open(directory, _options with { ReadFailed = _options.ReadFailed + Report });
-        }
-        catch (StorageException damage) when (damage.Failure == StorageFailure.Corrupt)
-        {
-            Report(damage);
-            throw;
-        }
-    }
-
-    public void Destroy(string directory)
-    {
-        directory = _options.Pins.Resolve(directory);
-        // Let RocksDB destroy the store first: it takes the store's lock, so a store that is still open is refused and
-        // stays intact.
-        using (var options = OpenOptions.Create(_options, RocksCompression.None))
-            DatabaseHandle.Destroy(options, directory);
-        StoreDirectory.Delete(directory);
-    }
 }

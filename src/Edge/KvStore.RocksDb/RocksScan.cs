@@ -42,6 +42,9 @@ internal sealed class RocksScan : IStoreScan
         return false;
     }
 
+    /// <summary>Makes the next move go to the first key from this one on. A scan that has ended stays there.</summary>
+    public void ContinueAt(ReadOnlySpan<byte> key) => _from = key.ToArray();
+
     public void Dispose() => _iterator.Dispose();
 
     private void ThrowIfFailed()

@@ -7,6 +7,24 @@ namespace KvStore.RocksDb;
 public sealed record RocksStoreOptions
 {
     /// <summary>
+    /// The layout of a new store; an existing store keeps its own. If null, a store gets the layout of the store that
+    /// it replaces, or else the split layout.
+    /// </summary>
+    public StoreLayout? Layout { get; init; }
+
+    /// <summary>
+    /// The split layout rewrites files early if their deletion marks need more words than this. A word marks up to 64
+    /// values, and takes 80 bytes of memory.
+    /// </summary>
+    public int MarkWordsMax { get; init; } = 1 << 18;
+
+    /// <summary>
+    /// The time between a change and the cleaning that it may cause. The deletions of a compaction gather meanwhile, so
+    /// they share one flush, and their files are emptier.
+    /// </summary>
+    public TimeSpan CleaningPause { get; init; } = TimeSpan.FromSeconds(1);
+
+    /// <summary>
     /// Size of one memory table. After a crash its content is replayed from the log, so this bounds the log that must
     /// be kept and the time of that replay. Smaller tables mean more files to merge.
     /// </summary>
@@ -57,12 +75,6 @@ public sealed record RocksStoreOptions
     /// filter a read by revision would search all of them.
     /// </summary>
     public int BloomBitsPerKey { get; init; } = 10;
-
-    /// <summary>
-    /// Flushes that run at once. With several, flushes that are behind get more of the disk. RocksDB still commits
-    /// their tables in order (db/memtable_list.cc), so a crash loses only the last batches.
-    /// </summary>
-    public int FlushesMax { get; init; } = 1;
 
     /// <summary>Merges that run at once.</summary>
     public int MergesMax { get; init; } = 1;
@@ -134,7 +146,6 @@ public sealed record RocksStoreOptions
         ArgumentOutOfRangeException.ThrowIfNegative(BlockCacheBytes);
         ArgumentOutOfRangeException.ThrowIfLessThan(BlockBytes, 512);
         ArgumentOutOfRangeException.ThrowIfNegative(BloomBitsPerKey);
-        ArgumentOutOfRangeException.ThrowIfLessThan(FlushesMax, 1);
         ArgumentOutOfRangeException.ThrowIfLessThan(MergesMax, 1);
         ArgumentOutOfRangeException.ThrowIfLessThan(OpenFilesMax, 16);
         ArgumentOutOfRangeException.ThrowIfLessThan(TableFileBytes, 64L << 10);

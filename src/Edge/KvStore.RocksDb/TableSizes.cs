@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Numerics;
 
 namespace KvStore.RocksDb;
@@ -49,22 +48,5 @@ internal readonly record struct TableSizes(long WriteBufferBytes, long TableFile
         || IsFar(TableFileBytes, wanted.TableFileBytes)
         || IsFar(LevelBaseBytes, wanted.LevelBaseBytes);
 
-    /// <summary>
-    /// Sets all options in one call, because RocksDB writes and syncs its options file for each call.
-    /// </summary>
-    public void ApplyTo(DatabaseHandle database, WaitingTables waiting)
-    {
-        database.SetOptions(
-            ("write_buffer_size", Text(WriteBufferBytes)),
-            ("target_file_size_base", Text(TableFileBytes)),
-            ("max_bytes_for_level_base", Text(LevelBaseBytes)),
-            ("level0_file_num_compaction_trigger", Text(waiting.Merged)),
-            ("level0_slowdown_writes_trigger", Text(waiting.Slowing)),
-            ("level0_stop_writes_trigger", Text(waiting.Stopping))
-        );
-    }
-
     private static bool IsFar(long bytes, long wanted) => wanted > bytes || wanted <= bytes / 4;
-
-    private static string Text(long number) => number.ToString(CultureInfo.InvariantCulture);
 }

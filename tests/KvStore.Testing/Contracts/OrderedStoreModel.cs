@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using KvStore.Platform;
 using KvStore.Primitives;
 
@@ -49,6 +50,15 @@ public static class OrderedStoreModel
         }
     }
 
+    /// <summary>A key of Mvcc's table of revisions, which a store may keep apart from the others.</summary>
+    public static byte[] RevisionKey(ulong main, ulong sub)
+    {
+        var key = new byte[17];
+        key[0] = (byte)'R';
+        BinaryPrimitives.WriteUInt128BigEndian(key.AsSpan(1), new UInt128(main, sub));
+        return key;
+    }
+
     private static void Put(Prng prng, SortedDictionary<byte[], byte[]> model, StoreBatch batch, byte[] key)
     {
         var value = new byte[prng.Chance(1, 10) ? prng.Below(20_000) : prng.Below(300)];
@@ -66,6 +76,8 @@ public static class OrderedStoreModel
     // Uses few distinct bytes and lengths, so that keys repeat and are prefixes of each other.
     private static byte[] RandomKey(Prng prng)
     {
+        if (prng.Chance(1, 3))
+            return RevisionKey((ulong)prng.Below(8) * 32, (ulong)prng.Below(4) * 32);
         var key = new byte[1 + prng.Below(3)];
         for (var index = 0; index < key.Length; index++)
             key[index] = (byte)(prng.Below(8) * 36);

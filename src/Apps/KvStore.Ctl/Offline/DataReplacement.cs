@@ -259,6 +259,22 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
         return restore;
     }
 
+    /// <summary>The layout of the store that is replaced, so that the member's release can open the new one.</summary>
+    private StoreLayout? LiveLayout()
+    {
+        var stores = new RocksOrderedStoreProvider(new RocksStoreOptions());
+        try
+        {
+            var store = StoppedMember.TryFind(_files, stores, TakeoverFiles.InUse(_files, live));
+            return store is null ? null : stores.LayoutOf(store) ?? StoreLayout.Unified;
+        }
+        catch (StorageException)
+        {
+            // Damaged data must not prevent its own replacement, and every release reads this layout.
+            return StoreLayout.Unified;
+        }
+    }
+
     private RestoreRecord Stage(BootstrapPlan plan, RestoreRecord? last, Func<IOrderedStore, RestoredData> fill)
     {
         var owner = CreateDataDirectory();
@@ -267,7 +283,7 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
         RestoredData data = default;
         SnapshotRestore.Run(
             _files,
-            new RocksOrderedStoreProvider(new RocksStoreOptions()),
+            new RocksOrderedStoreProvider(new RocksStoreOptions { Layout = LiveLayout() }),
             NoTrace.Instance,
             store =>
             {

@@ -11,11 +11,13 @@ namespace KvStore.Ctl;
 /// </summary>
 internal sealed class OfflineStores(OsFileSystem files) : IOrderedStoreProvider
 {
-    private readonly RocksStoreOptions _options = new();
+    private readonly RocksOrderedStoreProvider _stores = new(new RocksStoreOptions());
 
-    public IOrderedStore Open(string directory) => TryRead(directory) ?? Create(directory);
+    public IOrderedStore Open(string directory) => TryRead(directory) ?? Create(directory, layout: null);
 
-    public void Destroy(string directory) => new RocksOrderedStoreProvider(_options).Destroy(directory);
+    public IOrderedStore OpenLike(string directory, string model) => Create(directory, _stores.LayoutOf(model));
+
+    public void Destroy(string directory) => _stores.Destroy(directory);
 
     private RocksOrderedStore? TryRead(string directory)
     {
@@ -36,9 +38,9 @@ internal sealed class OfflineStores(OsFileSystem files) : IOrderedStoreProvider
         }
     }
 
-    private RocksOrderedStore Create(string directory)
+    private RocksOrderedStore Create(string directory, StoreLayout? layout)
     {
-        var store = RocksOrderedStore.Open(directory, _options);
+        var store = RocksOrderedStore.Open(directory, new RocksStoreOptions { Layout = layout });
         store.Closed = () => files.Owner?.GiveAllUnlessOwned(directory);
         return store;
     }

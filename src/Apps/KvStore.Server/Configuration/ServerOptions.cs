@@ -346,6 +346,9 @@ internal sealed record ServerOptions(Settings Settings)
     public static readonly ServerFlag<ulong> WriteWindowFloorBytesFlag = _limits.Uint("write-window-floor-bytes", $"{Node.WriteWindow.FloorBytesDefault}", "Bytes of unfinished writes, divided among the voters, below which no write waits for its turn. With a large value, writes enter the log in the order of arrival, up to 32 MiB for each member, or less with a small memory budget.");
     public long WriteWindowFloorBytes => long.CreateSaturating(Settings.Get(WriteWindowFloorBytesFlag));
 
+    public static readonly ServerFlag<string> StoreLayoutFlag = _limits.Text("store-layout", "keep", "Layout of the store's files: split, unified or keep. The split layout writes less to disk; every release reads the unified one. A store with the other layout is converted at the start, which needs room for a copy. With keep, an existing store keeps its layout, and a new one is split.");
+    public required RocksDb.StoreLayout? StoreLayout { get; init; }
+
     public static readonly ServerFlag<long> MemoryBytesFlag = _limits.Int("memory-bytes", "0", "Memory budget in bytes, at least 64 MiB. It cannot raise the limit of a container. 0: use what the container or the machine has.");
     public required MemoryBudget Memory { get; init; }
     // csharpier-ignore-end

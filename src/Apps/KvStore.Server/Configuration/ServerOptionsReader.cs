@@ -142,6 +142,12 @@ internal static class ServerOptionsReader
                     ? "warn"
                     : ReadChoice(settings, LogLevelFlag, "debug", "info", "warn", "error", "dpanic", "panic", "fatal"),
             LogsForPeople = ReadChoice(settings, LogFormatFlag, "json", "console") == "console",
+            StoreLayout = ReadChoice(settings, StoreLayoutFlag, "keep", "split", "unified") switch
+            {
+                "split" => RocksDb.StoreLayout.Split,
+                "unified" => RocksDb.StoreLayout.Unified,
+                _ => null,
+            },
             LogOutputs = logOutputs,
             LogRotation = LogRotation.Read(settings, logOutputs),
             Audit = AuditSettings.Read(settings, logOutputs),

@@ -65,6 +65,7 @@ internal static class NodeSetup
             ? Bootstrap.PlanWithLog(options)
             : await Bootstrap.PlanAsync(parts, () => MemberData.HasLog(platform.Files, node), stop);
         DataDirectories.Pin(parts);
+        await new LayoutConversion(parts, node).RunIfAskedAsync(stop);
         return KvNode.Start(platform, node, plan);
     }
 

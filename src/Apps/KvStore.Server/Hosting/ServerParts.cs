@@ -68,6 +68,7 @@ internal sealed class ServerParts
         {
             OpenFilesMax = Descriptors.StoreFiles,
             Pins = Pins,
+            Layout = Options.StoreLayout,
         };
 
     private static ApiOptions ApiOptionsOf(ServerOptions options, LoadRefusals refusals, ILogger logger) =>

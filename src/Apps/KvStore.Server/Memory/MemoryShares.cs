@@ -34,7 +34,8 @@ internal static class MemoryShares
             SharedCache = cache,
             WriteBufferBytes = budget.WriteBufferBytes,
             WriteBuffersMax = budget.WriteBuffers,
-            FlushesMax = budget.WriteBuffers - 1,
+            // Files are cleaned early if their deletion marks take a hundredth of the budget.
+            MarkWordsMax = Part(int.MaxValue, budget.Bytes / 8192),
             MergesMax = budget.MergeThreads(Environment.ProcessorCount),
             FirstTableBytes = FirstTableBytes,
             // Limit RocksDB's level-0 tables, which await a merge: a merge and some scans may hold a 1.5 MiB value in

@@ -7,7 +7,7 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// Answers health probes with "alive, but not ready" before the member takes part: etcd's data is being converted, or
+/// Answers health probes with "alive, but not ready" before the member takes part: its data is being converted, or
 /// a member waits without data or behind a fence.
 /// </summary>
 internal sealed class StartProbes(
@@ -18,7 +18,7 @@ internal sealed class StartProbes(
 ) : IAsyncDisposable
 {
     /// <summary>
-    /// The client port opens for health probes once the conversion of etcd's data has taken this long. A shorter
+    /// The client port opens for health probes once the conversion of the data has taken this long. A shorter
     /// conversion fails no liveness probe.
     /// </summary>
     private static readonly TimeSpan _longConversion = TimeSpan.FromSeconds(2);

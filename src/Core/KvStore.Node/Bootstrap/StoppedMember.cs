@@ -14,7 +14,7 @@ namespace KvStore.Node;
 /// </remarks>
 public static class StoppedMember
 {
-    /// <exception cref="StorageException">There is no store, it has another layout, or another process has it open
+    /// <exception cref="StorageException">There is no store, it is of release 0.1.0, or another process has it open
     /// (<see cref="StorageFailure.Locked"/>).</exception>
     public static T Read<T>(
         IFileSystem files,
@@ -33,6 +33,8 @@ public static class StoppedMember
     /// Copies the current data to a new store, without overwritten and deleted data. The new store replaces the
     /// member's store in one step (C10), and the old one is removed. Needs disk space for both. After a crash, one of
     /// the two is complete. <paramref name="onCopied"/> gets the bytes that were copied so far.
+    /// <paramref name="beforeCopy"/> gets the size of the store, once the copies of earlier attempts are removed.
+    /// Both may throw, which leaves the store unchanged.
     /// </summary>
     /// <returns>The sizes before and after.</returns>
     /// <exception cref="StorageException">The same reasons as for <c>Read</c>. The store is then unchanged.</exception>
@@ -40,7 +42,8 @@ public static class StoppedMember
         IFileSystem files,
         IOrderedStoreProvider stores,
         NodeOptions options,
-        Action<long>? onCopied = null
+        Action<long>? onCopied = null,
+        Action<StoreSizes>? beforeCopy = null
     )
     {
         using var held = Hold(files, options);
@@ -52,33 +55,45 @@ public static class StoppedMember
         using (var store = stores.Open(present))
         {
             catalog = StoreCatalog.Open(files, stores, options.StoreDirectory);
-            path = catalog.Begin();
+            catalog.RemoveLeftBehind();
             before = store.Sizes;
-            after = CopyInto(stores, path, store, onCopied);
+            beforeCopy?.Invoke(before);
+            (path, after) = Copy(catalog, store, onCopied);
         }
 
         catalog.Adopt(path);
-        // The copied store is removed explicitly, because RemoveLeftBehind does nothing until a start has checked the
-        // member's store against the log.
         catalog.Discard(present);
-        catalog.RemoveLeftBehind();
         return (before, after);
     }
 
-    private static StoreSizes CopyInto(
-        IOrderedStoreProvider stores,
-        string path,
+    private static (string Path, StoreSizes Sizes) Copy(
+        StoreCatalog catalog,
         IOrderedStore store,
         Action<long>? onCopied
     )
     {
-        using var copy = stores.Open(path);
-        StoreRecords.Copy(store, copy, onCopied);
-        return copy.Sizes;
+        var (path, copy) = catalog.BeginStore();
+        try
+        {
+            using (copy)
+            {
+                StoreRecords.Copy(store, copy, onCopied);
+                return (path, copy.Sizes);
+            }
+        }
+        catch (Exception ended) when (ended is StorageException or OperationCanceledException)
+        {
+            catalog.Discard(path);
+            throw;
+        }
     }
 
+    /// <summary>The directory of the member's store, or null if it has none. Changes nothing.</summary>
+    public static string? TryFind(IFileSystem files, IOrderedStoreProvider stores, NodeOptions options) =>
+        StoreCatalog.Find(files, stores, options.StoreDirectory);
+
     private static string Find(IFileSystem files, IOrderedStoreProvider stores, NodeOptions options) =>
-        StoreCatalog.Find(files, stores, options.StoreDirectory)
+        TryFind(files, stores, options)
         ?? throw new StorageException(
             StorageFailure.NotFound,
             $"stat {StoreCatalog.FileOf(options.StoreDirectory)}: no such file or directory"

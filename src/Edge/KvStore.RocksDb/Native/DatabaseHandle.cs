@@ -1,5 +1,3 @@
-using System.Buffers;
-using System.Runtime.InteropServices;
 using System.Text;
 using KvStore.Platform;
 
@@ -10,62 +8,79 @@ namespace KvStore.RocksDb;
 /// </summary>
 internal sealed unsafe class DatabaseHandle : RocksHandle
 {
-    /// <summary>The rocksdb_column_family_handle_t of the only column family, which MultiGet needs.</summary>
-    private readonly nint _family;
+    private readonly ColumnFamily[] _all;
 
-    private DatabaseHandle(nint pointer, nint family)
+    private DatabaseHandle(nint pointer, nint[] families, OpenOptions options)
     {
-        _family = family;
+        _all = [.. families.Zip(options.FamilyNames, (family, name) => new ColumnFamily(this, family, name))];
+        Families = options.Layout == StoreLayout.Split ? _all[1..] : _all;
+        ValueFilter = options.ValueFilter;
+        var held = false;
+        ValueFilter?.DangerousAddRef(ref held);
         Own(pointer);
     }
 
-    public static DatabaseHandle Open(OptionsHandle options, string directory, bool isReadOnly = false)
+    /// <summary>The families that hold data.</summary>
+    public ColumnFamily[] Families { get; }
+
+    public ColumnFamily Tables => Families[0];
+
+    /// <summary>The family with the revisions. In the unified layout, it is the same as <see cref="Tables"/>.</summary>
+    public ColumnFamily Values => Families[^1];
+
+    /// <summary>Null in the unified layout.</summary>
+    public FilterHandle? ValueFilter { get; }
+
+    /// <summary>A number that rises when a batch becomes visible.</summary>
+    public ulong Sequence => RocksDbNative.rocksdb_get_latest_sequence_number(this);
+
+    // RocksDB keeps the figures of the whole database in its default family.
+    public long BackgroundErrors => _all[0].Property("rocksdb.background-errors\0"u8);
+
+    public string Statistics => _all[0].TextProperty("rocksdb.dbstats\0"u8);
+
+    public static DatabaseHandle Open(OpenOptions options, string directory, bool isReadOnly)
     {
         nint error = 0;
-        nint pointer;
-        nint family = 0;
-        var familyOptions = options.DangerousGetHandle();
-        // The default column family is opened by its name, because RocksDB 7.8 has no other way to get its handle.
-        fixed (
-            byte* name = ZeroTerminated(directory),
-                familyName = "default\0"u8
-        )
-        {
-            var familyNames = stackalloc byte*[] { familyName };
-            pointer = isReadOnly
-                ? RocksDbNative.rocksdb_open_for_read_only_column_families(
-                    options,
-                    name,
-                    num_column_families: 1,
-                    familyNames,
-                    &familyOptions,
-                    &family,
-                    error_if_wal_file_exists: 0,
-                    ref error
-                )
-                : RocksDbNative.rocksdb_open_column_families(
-                    options,
-                    name,
-                    num_column_families: 1,
-                    familyNames,
-                    &familyOptions,
-                    &family,
-                    ref error
-                );
-        }
+        var names = options.FamilyNames;
+        nint[] ofFamilies = [.. options.OfFamilies.Select(static family => family.DangerousGetHandle())];
+        var families = new nint[names.Length];
+        var pointer = isReadOnly
+            ? RocksDbNative.rocksdb_open_for_read_only_column_families(
+                options.OfDatabase,
+                directory,
+                names.Length,
+                names,
+                ofFamilies,
+                families,
+                error_if_wal_file_exists: 0,
+                ref error
+            )
+            : RocksDbNative.rocksdb_open_column_families(
+                options.OfDatabase,
+                directory,
+                names.Length,
+                names,
+                ofFamilies,
+                families,
+                ref error
+            );
 
         // The directory exists and may be empty. So if RocksDB misses a file, the store is damaged.
         ErrorString.ThrowIfSet(error, notFoundMeans: StorageFailure.Corrupt);
-        return new DatabaseHandle(pointer, family);
+        return new DatabaseHandle(pointer, families, options);
     }
 
-    public static void Destroy(OptionsHandle options, string directory)
+    public static void Destroy(string directory)
     {
+        using var options = new OptionsHandle();
         nint error = 0;
         fixed (byte* name = ZeroTerminated(directory))
             RocksDbNative.rocksdb_destroy_db(options, name, ref error);
         ErrorString.ThrowIfSet(error);
     }
+
+    public ColumnFamily FamilyOf(ReadOnlySpan<byte> key) => RevisionKey.IsInTable(key) ? Values : Tables;
 
     public void Write(WriteOptionsHandle options, WriteBatchHandle batch)
     {
@@ -74,117 +89,17 @@ internal sealed unsafe class DatabaseHandle : RocksHandle
         ErrorString.ThrowIfSet(error);
     }
 
-    /// <summary>Reads a value and copies it only once, from the block or memory table to the destination.</summary>
-    public bool TryGet(ReadOptionsHandle options, ReadOnlySpan<byte> key, IBufferWriter<byte> destination)
+    /// <summary>Flushes all families at the same batch.</summary>
+    public void Flush()
     {
+        using var options = new FlushOptionsHandle();
+        nint[] families = [.. Families.Select(static family => family.Pointer)];
         nint error = 0;
-        nint slice;
-        fixed (byte* bytes = key)
-            slice = RocksDbNative.rocksdb_get_pinned(this, options, bytes, (nuint)key.Length, ref error);
-        ErrorString.ThrowIfSet(error);
-        if (slice == 0)
-            return false;
-        CopyAndFree(slice, destination);
-        return true;
-    }
-
-    /// <summary>
-    /// Reads with options that forbid disk access. Depending on its version and on the missing block, RocksDB reports a
-    /// read that needs the disk as an error or as an empty value (GetContext::MarkKeyMayExist). So only a non-empty
-    /// value counts as found.
-    /// </summary>
-    public bool TryGetCached(ReadOptionsHandle options, ReadOnlySpan<byte> key, IBufferWriter<byte> destination)
-    {
-        nint error = 0;
-        nint slice;
-        fixed (byte* bytes = key)
-            slice = RocksDbNative.rocksdb_get_pinned(this, options, bytes, (nuint)key.Length, ref error);
-        ErrorString.Discard(error);
-        return slice != 0 && CopyAndFree(slice, destination) > 0;
-    }
-
-    /// <summary>
-    /// Like <see cref="IOrderedStore.TryGetMany"/>, for one group of keys. RocksDB holds all of its values at once.
-    /// </summary>
-    public bool TryGetMany(
-        ReadOptionsHandle options,
-        ReadOnlySpan<byte> keys,
-        ReadOnlySpan<ValuePlace> places,
-        Span<byte> destination
-    )
-    {
-        var count = places.Length;
-        var keyBytes = keys.Length / count;
-        var starts = stackalloc byte*[count];
-        var lengths = stackalloc nuint[count];
-        var slices = stackalloc nint[count];
-        var errors = stackalloc nint[count];
-        fixed (byte* first = keys)
-        {
-            for (var i = 0; i < count; i++)
-            {
-                starts[i] = first + (i * keyBytes);
-                lengths[i] = (nuint)keyBytes;
-            }
-
-            RocksDbNative.rocksdb_batched_multi_get_cf(
-                this,
-                options,
-                _family,
-                (nuint)count,
-                starts,
-                lengths,
-                slices,
-                errors,
-                sorted_input: 1
-            );
-        }
-
-        try
-        {
-            ErrorString.ThrowIfAnySet(new ReadOnlySpan<nint>(errors, count));
-            for (var i = 0; i < count; i++)
-            {
-                if (slices[i] == 0 || !TryCopy(slices[i], destination.Slice(places[i].Start, places[i].Length)))
-                    return false;
-            }
-
-            return true;
-        }
-        finally
-        {
-            for (var i = 0; i < count; i++)
-            {
-                if (slices[i] != 0)
-                    RocksDbNative.rocksdb_pinnableslice_destroy(slices[i]);
-            }
-        }
-    }
-
-    public void Flush(FlushOptionsHandle options)
-    {
-        nint error = 0;
-        RocksDbNative.rocksdb_flush(this, options, ref error);
+        RocksDbNative.rocksdb_flush_cfs(this, options, families, families.Length, ref error);
         ErrorString.ThrowIfSet(error);
     }
 
-    /// <summary>
-    /// Flushes, then merges all levels into the last one. Returns when that is done, has failed, or was ended by
-    /// <see cref="EndMerges"/>.
-    /// </summary>
-    public void Merge(CompactOptionsHandle options)
-    {
-        // The compaction call cannot return an error, so compare the database's error count before and after.
-        var errors = Property("rocksdb.background-errors\0"u8);
-        RocksDbNative.rocksdb_compact_range_opt(this, options, null, 0, null, 0);
-        if (Property("rocksdb.background-errors\0"u8) > errors)
-            throw new StorageException(
-                StorageFailure.Io,
-                "rocksdb: merging the files failed; see the file LOG in the store's directory"
-            );
-    }
-
-    /// <summary>Ends a running <see cref="Merge"/> and prevents new ones.</summary>
+    /// <summary>Ends a running <see cref="ColumnFamily.Merge"/> and prevents new ones.</summary>
     public void EndMerges() => RocksDbNative.rocksdb_disable_manual_compaction(this);
 
     public void Checkpoint(string directory)
@@ -197,62 +112,21 @@ internal sealed unsafe class DatabaseHandle : RocksHandle
         ErrorString.ThrowIfSet(error);
     }
 
-    public void SetOptions(params (string Name, string Value)[] options)
+    /// <summary>The sum of a property over the families.</summary>
+    public long Total(ReadOnlySpan<byte> nameZeroTerminated)
     {
-        nint error = 0;
-        RocksDbNative.rocksdb_set_options(
-            this,
-            options.Length,
-            [.. options.Select(static option => option.Name)],
-            [.. options.Select(static option => option.Value)],
-            ref error
-        );
-        ErrorString.ThrowIfSet(error);
-    }
-
-    public long Property(ReadOnlySpan<byte> nameZeroTerminated)
-    {
-        fixed (byte* name = nameZeroTerminated)
-            return RocksDbNative.rocksdb_property_int(this, name, out var value) == 0 ? checked((long)value) : 0;
-    }
-
-    public string TextProperty(ReadOnlySpan<byte> nameZeroTerminated)
-    {
-        nint value;
-        fixed (byte* name = nameZeroTerminated)
-            value = RocksDbNative.rocksdb_property_value(this, name);
-        var text = Marshal.PtrToStringUTF8(value) ?? "";
-        RocksDbNative.rocksdb_free(value);
-        return text;
+        var total = 0L;
+        foreach (var family in Families)
+            total += family.Property(nameZeroTerminated);
+        return total;
     }
 
     protected override void Destroy(nint pointer)
     {
-        RocksDbNative.rocksdb_column_family_handle_destroy(_family);
+        foreach (var family in _all)
+            RocksDbNative.rocksdb_column_family_handle_destroy(family.Pointer);
         RocksDbNative.rocksdb_close(pointer);
-    }
-
-    private static bool TryCopy(nint slice, Span<byte> place)
-    {
-        var value = RocksDbNative.rocksdb_pinnableslice_value(slice, out var length);
-        if (length != (nuint)place.Length)
-            return false;
-        new ReadOnlySpan<byte>(value, place.Length).CopyTo(place);
-        return true;
-    }
-
-    private static nuint CopyAndFree(nint slice, IBufferWriter<byte> destination)
-    {
-        try
-        {
-            var value = RocksDbNative.rocksdb_pinnableslice_value(slice, out var length);
-            destination.Write(new ReadOnlySpan<byte>(value, checked((int)length)));
-            return length;
-        }
-        finally
-        {
-            RocksDbNative.rocksdb_pinnableslice_destroy(slice);
-        }
+        ValueFilter?.DangerousRelease();
     }
 
     private static byte[] ZeroTerminated(string text) => Encoding.UTF8.GetBytes(text + '\0');

@@ -9,14 +9,14 @@ internal sealed unsafe class IteratorHandle : RocksHandle
     private readonly DatabaseHandle _database;
     private readonly ReadOptionsHandle _options;
 
-    public IteratorHandle(DatabaseHandle database, ReadOptionsHandle options)
+    private IteratorHandle(DatabaseHandle database, ReadOptionsHandle options, nint pointer)
     {
         _database = database;
         _options = options;
         var held = false;
         database.DangerousAddRef(ref held);
         options.DangerousAddRef(ref held);
-        Own(RocksDbNative.rocksdb_create_iterator(database, options));
+        Own(pointer);
     }
 
     public bool IsValid => RocksDbNative.rocksdb_iter_valid(Pointer) != 0;
@@ -47,6 +47,43 @@ internal sealed unsafe class IteratorHandle : RocksHandle
         {
             ObjectDisposedException.ThrowIf(IsClosed, this);
             return handle;
+        }
+    }
+
+    public static IteratorHandle Open(ColumnFamily family, ReadOptionsHandle options) =>
+        OpenTogether([family], options)[0];
+
+    /// <summary>Opens an iterator for each family, all on the same state of their database.</summary>
+    public static IteratorHandle[] OpenTogether(ReadOnlySpan<ColumnFamily> families, ReadOptionsHandle options)
+    {
+        var database = families[0].Database;
+        var familyPointers = stackalloc nint[families.Length];
+        var pointers = stackalloc nint[families.Length];
+        var iterators = new IteratorHandle[families.Length];
+        for (var i = 0; i < families.Length; i++)
+            familyPointers[i] = families[i].Pointer;
+        // The database must stay open until the iterators hold it.
+        var held = false;
+        database.DangerousAddRef(ref held);
+        try
+        {
+            nint error = 0;
+            RocksDbNative.rocksdb_create_iterators(
+                database,
+                options,
+                familyPointers,
+                pointers,
+                (nuint)families.Length,
+                ref error
+            );
+            ErrorString.ThrowIfSet(error);
+            for (var i = 0; i < families.Length; i++)
+                iterators[i] = new IteratorHandle(database, options, pointers[i]);
+            return iterators;
+        }
+        finally
+        {
+            database.DangerousRelease();
         }
     }
 

@@ -2,14 +2,21 @@ using System.Text;
 
 namespace KvStore.RocksDb;
 
-internal static class OpenOptions
+/// <summary>The native options with which a database and its column families are opened.</summary>
+internal sealed class OpenOptions : IDisposable
 {
+    /// <summary>
+    /// The split layout leaves RocksDB's default family empty, and gives it this order of keys. Older releases then
+    /// refuse the store. Otherwise their offline tools could open that family alone, and take it for all data.
+    /// </summary>
+    public const string SplitComparator = "rocksdb.ReverseBytewiseComparator";
+
     // Every RocksDB since 6.6 can read this format, and a filter look-up needs one cache line.
     private const int TableFormatVersion = 5;
     private const int BinarySearchAndHash = 1; // rocksdb_block_based_table_data_block_index_type_binary_search_and_hash
 
     /// <summary>RocksDB's default.</summary>
-    public const int OpeningThreadsMax = 16;
+    private const int OpeningThreadsMax = 16;
 
     /// <summary>
     /// Makes RocksDB start each insert where it last inserted a key with the same first byte, which identifies our
@@ -26,30 +33,84 @@ internal static class OpenOptions
     /// <summary>Lets the disk work on a table while the rest of it is still being made.</summary>
     private const string EarlyWriteback = "bytes_per_sync=1048576";
 
-    public static OptionsHandle Create(RocksStoreOptions from, RocksCompression compression)
-    {
-        var threads = $"max_background_flushes={from.FlushesMax};max_background_compactions={from.MergesMax}";
-        var options = CreateFrom($"{InsertHints};{Uncaching};{EarlyWriteback};{threads}");
-        RocksDbNative.rocksdb_options_set_create_if_missing(options, 1);
-        RocksDbNative.rocksdb_options_set_compression(options, (int)compression);
-        SetMemory(options, from);
-        SetLevels(options, from);
-        SetHousekeeping(options, from);
-        using var table = CreateTable(from);
-        RocksDbNative.rocksdb_options_set_block_based_table_factory(options, table);
-        return options;
-    }
+    /// <summary>With atomic flushes, a crash leaves all families at the same batch.</summary>
+    private const string SeveralFamilies = "atomic_flush=true;create_missing_column_families=true";
+
+    /// <summary>A flushed file of values moves to the last level, and is not rewritten there for its age.</summary>
+    private const string ValueLevels =
+        "num_levels=2;ttl=0;periodic_compaction_seconds=0;disable_auto_compactions=false";
 
     /// <summary>
-    /// At most one thread per table file, because RocksDB creates all of these threads, even for a new store.
+    /// Files of values do not overlap, so they need no Bloom filter. A pinned index would stay pinned after its file
+    /// has left level 0. The index has whole keys for <see cref="ColumnFamily.BytesChargedTo"/>.
     /// </summary>
-    public static void SetOpeningThreads(OptionsHandle options, int tables) =>
-        RocksDbNative.rocksdb_options_set_max_file_opening_threads(options, Math.Clamp(tables, 1, OpeningThreadsMax));
+    private const string ValueBlocks =
+        "block_based_table_factory={filter_policy=nullptr;pin_l0_filter_and_index_blocks_in_cache=false;index_shortening=kNoShortening}";
 
-    /// <summary>For settings that have no function in the C API.</summary>
-    private static unsafe OptionsHandle CreateFrom(string settings)
+    public OpenOptions(RocksStoreOptions from, FamilySizes sizes, int fileCount)
     {
-        using var defaults = new OptionsHandle();
+        Layout = sizes.Layout;
+        using var ownCache = from.SharedCache is null ? new CacheHandle(from.BlockCacheBytes) : null;
+        var cache = ownCache ?? from.SharedCache!.Handle;
+        var tables = Create(from, cache, Text(sizes.OfTables));
+        if (Layout == StoreLayout.Unified)
+        {
+            FamilyNames = ["default"];
+            OfFamilies = [tables];
+        }
+        else
+        {
+            var empty = Create(from, cache, $"{SeveralFamilies};comparator={SplitComparator}");
+            var values = Create(from, cache, $"{Text(sizes.OfValues)};{ValueLevels};{ValueBlocks}");
+            ValueFilter = new FilterHandle();
+            RocksDbNative.rocksdb_options_set_compaction_filter(values, ValueFilter);
+            FamilyNames = ["default", "tables", "values"];
+            OfFamilies = [empty, tables, values];
+        }
+
+        // At most one thread per table file, because RocksDB creates all of these threads, even for a new store.
+        var openingThreads = Math.Clamp(fileCount, 1, OpeningThreadsMax);
+        RocksDbNative.rocksdb_options_set_max_file_opening_threads(OfDatabase, openingThreads);
+    }
+
+    public StoreLayout Layout { get; }
+
+    public string[] FamilyNames { get; }
+
+    public OptionsHandle[] OfFamilies { get; }
+
+    public OptionsHandle OfDatabase => OfFamilies[0];
+
+    public FilterHandle? ValueFilter { get; }
+
+    public void Dispose()
+    {
+        foreach (var options in OfFamilies)
+            options.Dispose();
+        ValueFilter?.Dispose();
+    }
+
+    private static string Text((string Name, string Value)[] settings) =>
+        string.Join(';', settings.Select(static setting => $"{setting.Name}={setting.Value}"));
+
+    private static OptionsHandle Create(RocksStoreOptions from, CacheHandle cache, string settings)
+    {
+        using var options = new OptionsHandle();
+        RocksDbNative.rocksdb_options_set_create_if_missing(options, 1);
+        RocksDbNative.rocksdb_options_set_compression(options, (int)from.Compression);
+        SetMemory(options, from);
+        SetLevels(options);
+        SetHousekeeping(options, from);
+        using var table = CreateTable(from, cache);
+        RocksDbNative.rocksdb_options_set_block_based_table_factory(options, table);
+        // Each full memory table has a thread, so flushes that are behind get more of the disk. RocksDB still commits
+        // their tables in order (db/memtable_list.cc).
+        var threads = $"max_background_flushes={from.WriteBuffersMax - 1};max_background_compactions={from.MergesMax}";
+        return CopyWith(options, $"{InsertHints};{Uncaching};{EarlyWriteback};{threads};{settings}");
+    }
+
+    private static unsafe OptionsHandle CopyWith(OptionsHandle defaults, string settings)
+    {
         var options = new OptionsHandle();
         nint error = 0;
         fixed (byte* text = Encoding.ASCII.GetBytes(settings + "\0"))
@@ -60,21 +121,14 @@ internal static class OpenOptions
 
     private static void SetMemory(OptionsHandle options, RocksStoreOptions from)
     {
-        RocksDbNative.rocksdb_options_set_write_buffer_size(options, (nuint)from.WriteBufferBytes);
         RocksDbNative.rocksdb_options_set_max_write_buffer_number(options, from.WriteBuffersMax);
-        // Only the Apply lane writes, so support for several writers would only cost time.
+        // Only one thread writes at a time, so support for several writers would only cost time.
         RocksDbNative.rocksdb_options_set_allow_concurrent_memtable_write(options, 0);
         RocksDbNative.rocksdb_options_set_enable_write_thread_adaptive_yield(options, 0);
     }
 
-    private static void SetLevels(OptionsHandle options, RocksStoreOptions from)
+    private static void SetLevels(OptionsHandle options)
     {
-        RocksDbNative.rocksdb_options_set_target_file_size_base(options, (ulong)from.TableFileBytes);
-        RocksDbNative.rocksdb_options_set_max_bytes_for_level_base(options, (ulong)from.LevelBaseBytes);
-        var waiting = WaitingTables.For(from.WriteBufferBytes, from.WaitingTablesMax, largeTables: 0);
-        RocksDbNative.rocksdb_options_set_level0_file_num_compaction_trigger(options, waiting.Merged);
-        RocksDbNative.rocksdb_options_set_level0_slowdown_writes_trigger(options, waiting.Slowing);
-        RocksDbNative.rocksdb_options_set_level0_stop_writes_trigger(options, waiting.Stopping);
         // Derives the size of each level from the last one. So the files are only about 1.1 times as large as the data.
         RocksDbNative.rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 1);
         // Compactions stay off until the first table is written, so that they do not slow the start; see
@@ -97,7 +151,7 @@ internal static class OpenOptions
         RocksDbNative.rocksdb_options_set_stats_persist_period_sec(options, 0);
     }
 
-    private static TableOptionsHandle CreateTable(RocksStoreOptions from)
+    private static TableOptionsHandle CreateTable(RocksStoreOptions from, CacheHandle cache)
     {
         var table = new TableOptionsHandle();
         RocksDbNative.rocksdb_block_based_options_set_format_version(table, TableFormatVersion);
@@ -114,8 +168,7 @@ internal static class OpenOptions
         RocksDbNative.rocksdb_block_based_options_set_cache_index_and_filter_blocks(table, 1);
         RocksDbNative.rocksdb_block_based_options_set_cache_index_and_filter_blocks_with_high_priority(table, 1);
         RocksDbNative.rocksdb_block_based_options_set_pin_l0_filter_and_index_blocks_in_cache(table, 1);
-        using var own = from.SharedCache is null ? new CacheHandle(from.BlockCacheBytes) : null;
-        RocksDbNative.rocksdb_block_based_options_set_block_cache(table, own ?? from.SharedCache!.Handle);
+        RocksDbNative.rocksdb_block_based_options_set_block_cache(table, cache);
         return table;
     }
 }

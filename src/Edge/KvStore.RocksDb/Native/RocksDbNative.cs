@@ -6,7 +6,7 @@ using System.Runtime.InteropServices;
 namespace KvStore.RocksDb;
 
 /// <summary>
-/// The used functions of RocksDB's C API, named and ordered as in rocksdb/c.h (7.8.3). Every <c>errptr</c> must point
+/// The used functions of RocksDB's C API, named and ordered as in rocksdb/c.h. Every <c>errptr</c> must point
 /// to zero before the call; pass it to <see cref="ErrorString"/> afterwards.
 /// </summary>
 internal static unsafe partial class RocksDbNative
@@ -33,25 +33,25 @@ internal static unsafe partial class RocksDbNative
     [LibraryImport(Library)]
     internal static partial void rocksdb_checkpoint_object_destroy(nint checkpoint);
 
-    [LibraryImport(Library)]
+    [LibraryImport(Library, StringMarshalling = StringMarshalling.Utf8)]
     internal static partial nint rocksdb_open_column_families(
         OptionsHandle options,
-        byte* name,
+        string name,
         int num_column_families,
-        byte** column_family_names,
-        nint* column_family_options,
-        nint* column_family_handles,
+        [In] string[] column_family_names,
+        [In] nint[] column_family_options,
+        [Out] nint[] column_family_handles,
         ref nint errptr
     );
 
-    [LibraryImport(Library)]
+    [LibraryImport(Library, StringMarshalling = StringMarshalling.Utf8)]
     internal static partial nint rocksdb_open_for_read_only_column_families(
         OptionsHandle options,
-        byte* name,
+        string name,
         int num_column_families,
-        byte** column_family_names,
-        nint* column_family_options,
-        nint* column_family_handles,
+        [In] string[] column_family_names,
+        [In] nint[] column_family_options,
+        [Out] nint[] column_family_handles,
         byte error_if_wal_file_exists,
         ref nint errptr
     );
@@ -84,20 +84,55 @@ internal static unsafe partial class RocksDbNative
     );
 
     [LibraryImport(Library)]
-    internal static partial nint rocksdb_create_iterator(DatabaseHandle db, ReadOptionsHandle options);
+    internal static partial void rocksdb_create_iterators(
+        DatabaseHandle db,
+        ReadOptionsHandle opts,
+        nint* column_families,
+        nint* iterators,
+        nuint size,
+        ref nint errptr
+    );
 
     [LibraryImport(Library)]
-    internal static partial int rocksdb_property_int(DatabaseHandle db, byte* propname, out ulong out_val);
+    internal static partial ulong rocksdb_get_latest_sequence_number(DatabaseHandle db);
 
     [LibraryImport(Library)]
-    internal static partial nint rocksdb_property_value(DatabaseHandle db, byte* propname);
+    internal static partial void rocksdb_approximate_sizes_cf(
+        DatabaseHandle db,
+        nint column_family,
+        int num_ranges,
+        byte** range_start_key,
+        nuint* range_start_key_len,
+        byte** range_limit_key,
+        nuint* range_limit_key_len,
+        out ulong sizes,
+        ref nint errptr
+    );
 
     [LibraryImport(Library)]
-    internal static partial void rocksdb_flush(DatabaseHandle db, FlushOptionsHandle options, ref nint errptr);
+    internal static partial int rocksdb_property_int_cf(
+        DatabaseHandle db,
+        nint column_family,
+        byte* propname,
+        out ulong out_val
+    );
+
+    [LibraryImport(Library)]
+    internal static partial nint rocksdb_property_value_cf(DatabaseHandle db, nint column_family, byte* propname);
+
+    [LibraryImport(Library)]
+    internal static partial void rocksdb_flush_cfs(
+        DatabaseHandle db,
+        FlushOptionsHandle options,
+        [In] nint[] column_families,
+        int num_column_families,
+        ref nint errptr
+    );
 
     [LibraryImport(Library, StringMarshalling = StringMarshalling.Utf8)]
-    internal static partial void rocksdb_set_options(
+    internal static partial void rocksdb_set_options_cf(
         DatabaseHandle database,
+        nint column_family,
         int count,
         [In] string[] names,
         [In] string[] values,
@@ -105,8 +140,9 @@ internal static unsafe partial class RocksDbNative
     );
 
     [LibraryImport(Library)]
-    internal static partial void rocksdb_compact_range_opt(
+    internal static partial void rocksdb_compact_range_cf_opt(
         DatabaseHandle db,
+        nint column_family,
         CompactOptionsHandle opt,
         byte* start_key,
         nuint start_key_len,
@@ -152,6 +188,35 @@ internal static unsafe partial class RocksDbNative
 
     [LibraryImport(Library)]
     internal static partial void rocksdb_writebatch_destroy(nint batch);
+
+    [LibraryImport(Library)]
+    internal static partial void rocksdb_writebatch_clear(WriteBatchHandle batch);
+
+    [LibraryImport(Library)]
+    internal static partial nint rocksdb_writebatch_create_with_params(
+        nuint reserved_bytes,
+        nuint max_bytes,
+        nuint protection_bytes_per_key,
+        nuint default_cf_ts_sz
+    );
+
+    [LibraryImport(Library)]
+    internal static partial void rocksdb_writebatch_put_cf(
+        WriteBatchHandle batch,
+        nint column_family,
+        ReadOnlySpan<byte> key,
+        nuint klen,
+        ReadOnlySpan<byte> val,
+        nuint vlen
+    );
+
+    [LibraryImport(Library)]
+    internal static partial void rocksdb_writebatch_delete_cf(
+        WriteBatchHandle batch,
+        nint column_family,
+        ReadOnlySpan<byte> key,
+        nuint klen
+    );
 
     /* Block based table options */
 
@@ -242,16 +307,7 @@ internal static unsafe partial class RocksDbNative
     internal static partial void rocksdb_options_set_max_file_opening_threads(OptionsHandle opt, int threads);
 
     [LibraryImport(Library)]
-    internal static partial void rocksdb_options_set_write_buffer_size(OptionsHandle options, nuint value);
-
-    [LibraryImport(Library)]
     internal static partial void rocksdb_options_set_max_open_files(OptionsHandle options, int value);
-
-    [LibraryImport(Library)]
-    internal static partial void rocksdb_options_set_target_file_size_base(OptionsHandle options, ulong value);
-
-    [LibraryImport(Library)]
-    internal static partial void rocksdb_options_set_max_bytes_for_level_base(OptionsHandle options, ulong value);
 
     [LibraryImport(Library)]
     internal static partial void rocksdb_options_set_level_compaction_dynamic_level_bytes(
@@ -261,18 +317,6 @@ internal static unsafe partial class RocksDbNative
 
     [LibraryImport(Library)]
     internal static partial void rocksdb_options_set_max_write_buffer_number(OptionsHandle options, int value);
-
-    [LibraryImport(Library)]
-    internal static partial void rocksdb_options_set_level0_file_num_compaction_trigger(
-        OptionsHandle options,
-        int value
-    );
-
-    [LibraryImport(Library)]
-    internal static partial void rocksdb_options_set_level0_slowdown_writes_trigger(OptionsHandle options, int value);
-
-    [LibraryImport(Library)]
-    internal static partial void rocksdb_options_set_level0_stop_writes_trigger(OptionsHandle options, int value);
 
     [LibraryImport(Library)]
     internal static partial void rocksdb_options_set_max_log_file_size(OptionsHandle options, nuint value);
@@ -303,6 +347,22 @@ internal static unsafe partial class RocksDbNative
 
     [LibraryImport(Library)]
     internal static partial void rocksdb_options_set_compression(OptionsHandle options, int value);
+
+    [LibraryImport(Library)]
+    internal static partial void rocksdb_options_set_compaction_filter(OptionsHandle options, FilterHandle filter);
+
+    /* Compaction filter */
+
+    [LibraryImport(Library)]
+    internal static partial nint rocksdb_compactionfilter_create(
+        nint state,
+        delegate* unmanaged<nint, void> destructor,
+        delegate* unmanaged<nint, int, byte*, nuint, byte*, nuint, byte**, nuint*, byte*, byte> filter,
+        delegate* unmanaged<nint, byte*> name
+    );
+
+    [LibraryImport(Library)]
+    internal static partial void rocksdb_compactionfilter_destroy(nint filter);
 
     /* Filter policy */
 
@@ -383,15 +443,42 @@ internal static unsafe partial class RocksDbNative
     [LibraryImport(Library)]
     internal static partial nuint rocksdb_cache_get_usage(CacheHandle cache);
 
+    /* Live files */
+
+    [LibraryImport(Library)]
+    internal static partial nint rocksdb_livefiles(DatabaseHandle db);
+
+    [LibraryImport(Library)]
+    internal static partial int rocksdb_livefiles_count(nint files);
+
+    [LibraryImport(Library)]
+    internal static partial nint rocksdb_livefiles_column_family_name(nint files, int index);
+
+    [LibraryImport(Library)]
+    internal static partial nint rocksdb_livefiles_name(nint files, int index);
+
+    [LibraryImport(Library)]
+    internal static partial nuint rocksdb_livefiles_size(nint files, int index);
+
+    [LibraryImport(Library)]
+    internal static partial byte* rocksdb_livefiles_smallestkey(nint files, int index, out nuint size);
+
+    [LibraryImport(Library)]
+    internal static partial byte* rocksdb_livefiles_largestkey(nint files, int index, out nuint size);
+
+    [LibraryImport(Library)]
+    internal static partial void rocksdb_livefiles_destroy(nint files);
+
     /* Free, pinned reads */
 
     [LibraryImport(Library)]
     internal static partial void rocksdb_free(nint pointer);
 
     [LibraryImport(Library)]
-    internal static partial nint rocksdb_get_pinned(
+    internal static partial nint rocksdb_get_pinned_cf(
         DatabaseHandle db,
         ReadOptionsHandle options,
+        nint column_family,
         byte* key,
         nuint keylen,
         ref nint errptr

@@ -135,16 +135,47 @@ internal sealed class TableOptionsHandle : RocksHandle
     protected override void Destroy(nint pointer) => RocksDbNative.rocksdb_block_based_options_destroy(pointer);
 }
 
-/// <summary>rocksdb_writebatch_t with a copy of an encoded batch.</summary>
-internal sealed class WriteBatchHandle : RocksHandle
+/// <summary>rocksdb_writebatch_t. One thread.</summary>
+internal sealed unsafe class WriteBatchHandle : RocksHandle
 {
-    public unsafe WriteBatchHandle(ReadOnlySpan<byte> encoded)
+    private readonly DatabaseHandle? _database;
+
+    /// <summary>Copies an encoded batch for the default family.</summary>
+    public WriteBatchHandle(ReadOnlySpan<byte> encoded)
     {
         fixed (byte* rep = encoded)
             Own(RocksDbNative.rocksdb_writebatch_create_from(rep, (nuint)encoded.Length));
     }
 
-    protected override void Destroy(nint pointer) => RocksDbNative.rocksdb_writebatch_destroy(pointer);
+    /// <summary>Begins an empty batch. It keeps the database open, because adding a record reads its family.</summary>
+    public WriteBatchHandle(DatabaseHandle database, int reservedBytes)
+    {
+        var held = false;
+        database.DangerousAddRef(ref held);
+        _database = database;
+        Own(RocksDbNative.rocksdb_writebatch_create_with_params((nuint)reservedBytes, 0, 0, 0));
+    }
+
+    public void Clear() => RocksDbNative.rocksdb_writebatch_clear(this);
+
+    public void Put(ColumnFamily family, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value) =>
+        RocksDbNative.rocksdb_writebatch_put_cf(
+            this,
+            family.Pointer,
+            key,
+            (nuint)key.Length,
+            value,
+            (nuint)value.Length
+        );
+
+    public void Delete(ColumnFamily family, ReadOnlySpan<byte> key) =>
+        RocksDbNative.rocksdb_writebatch_delete_cf(this, family.Pointer, key, (nuint)key.Length);
+
+    protected override void Destroy(nint pointer)
+    {
+        RocksDbNative.rocksdb_writebatch_destroy(pointer);
+        _database?.DangerousRelease();
+    }
 }
 
 /// <summary>rocksdb_writeoptions_t without RocksDB's own log, because the member's log makes writes durable.</summary>

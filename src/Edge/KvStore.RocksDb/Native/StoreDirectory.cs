@@ -1,3 +1,4 @@
+using System.Text;
 using KvStore.Platform;
 using KvStore.Platform.Linux;
 
@@ -6,6 +7,9 @@ namespace KvStore.RocksDb;
 /// <summary>Creates and removes a database's directory, and throws Platform's exceptions.</summary>
 internal static class StoreDirectory
 {
+    /// <summary>A manifest names the default family's comparator within its first few records.</summary>
+    private const int ManifestHeadBytes = 4096;
+
     /// <summary>
     /// Creates the directory if it is missing. Refuses tables without CURRENT, the file that names the manifest:
     /// RocksDB would create an empty store over that damaged one.
@@ -28,13 +32,21 @@ internal static class StoreDirectory
                     $"{PinnedDirectories.WithNames(current)} is missing, but its directory contains tables"
                 );
             // If CURRENT names a missing manifest, leave the error to RocksDB.
-            if (
-                File.Exists(current)
-                && Path.Combine(directory, File.ReadAllText(current).TrimEnd()) is var manifest
-                && File.Exists(manifest)
-            )
+            if (ManifestOf(directory) is { } manifest && File.Exists(manifest))
                 ManifestCheck.Run(manifest);
         });
+
+    /// <summary>The layout of the store in a directory, or null if there is none. Changes nothing.</summary>
+    public static StoreLayout? LayoutOf(string directory)
+    {
+        StoreLayout? layout = null;
+        Translated(() =>
+        {
+            if (ManifestOf(directory) is { } manifest)
+                layout = File.Exists(manifest) && IsOfSplitLayout(manifest) ? StoreLayout.Split : StoreLayout.Unified;
+        });
+        return layout;
+    }
 
     public static void Delete(string directory) =>
         Translated(() =>
@@ -42,6 +54,25 @@ internal static class StoreDirectory
             if (Directory.Exists(directory))
                 Directory.Delete(directory, recursive: true);
         });
+
+    private static string? ManifestOf(string directory)
+    {
+        var current = Path.Combine(directory, "CURRENT");
+        return File.Exists(current) ? Path.Combine(directory, File.ReadAllText(current).TrimEnd()) : null;
+    }
+
+    /// <summary>
+    /// Looks at the first comparator, which comes before any key of a user. The list of families would not do: a crash
+    /// can come before they are created. RocksDB checks the comparator, so a wrong answer cannot open a store.
+    /// </summary>
+    private static bool IsOfSplitLayout(string manifest)
+    {
+        using var file = File.OpenHandle(manifest, share: FileShare.ReadWrite | FileShare.Delete);
+        var bytes = new byte[ManifestHeadBytes];
+        var head = Encoding.Latin1.GetString(bytes, 0, RandomAccess.Read(file, bytes, fileOffset: 0));
+        var beforeUsualComparator = head.Split("leveldb.BytewiseComparator")[0];
+        return beforeUsualComparator.Contains(OpenOptions.SplitComparator, StringComparison.Ordinal);
+    }
 
     private static void Translated(Action act)
     {

@@ -1,0 +1,51 @@
+using KvStore.Platform;
+
+namespace KvStore.RocksDb;
+
+public sealed class RocksOrderedStoreProvider : IOrderedStoreProvider
+{
+    private readonly RocksStoreOptions _options;
+
+    public RocksOrderedStoreProvider(RocksStoreOptions options)
+    {
+        options.Validate();
+        _options = options;
+    }
+
+    /// <summary>
+    /// Hears the directory of a store that cannot be read, or is found damaged when it is opened. Any thread.
+    /// </summary>
+    public Action<string, StorageException>? ReadFailed { get; init; }
+
+    /// <summary>The layout of the store in a directory, or null if there is none. Changes nothing.</summary>
+    public StoreLayout? LayoutOf(string directory) => StoreDirectory.LayoutOf(_options.Pins.Resolve(directory));
+
+    public IOrderedStore Open(string directory) => Open(directory, _options);
+
+    public IOrderedStore OpenLike(string directory, string model) =>
+        Open(directory, _options with { Layout = _options.Layout ?? LayoutOf(model) });
+
+    private RocksOrderedStore Open(string directory, RocksStoreOptions options)
+    {
+        void Report(StorageException failed) => ReadFailed?.Invoke(directory, failed);
+
+        try
+        {
+            return RocksOrderedStore.Open(directory, options with { ReadFailed = options.ReadFailed + Report });
+        }
+        catch (StorageException damage) when (damage.Failure == StorageFailure.Corrupt)
+        {
+            Report(damage);
+            throw;
+        }
+    }
+
+    public void Destroy(string directory)
+    {
+        directory = _options.Pins.Resolve(directory);
+        // Let RocksDB destroy the store first: it takes the store's lock, so a store that is still open is refused and
+        // stays intact.
+        DatabaseHandle.Destroy(directory);
+        StoreDirectory.Delete(directory);
+    }
+}
