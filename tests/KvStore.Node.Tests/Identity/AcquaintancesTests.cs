@@ -181,7 +181,7 @@ public sealed class AcquaintancesTests
         Run(First, members);
         var refused = members[2].Restart(logEnd);
 
-        refused.Known.OnDirectoryRefused(members[0].Id, members[0].Known.Introduce(members[0].Status), refused.Status);
+        refused.Known.JudgeAndFence(members[0].Id, members[0].Known.Introduce(members[0].Status), refused.Status);
 
         (refused.Known.ToStore().Fence is { LogEnd: 100 }).Should().Be(isFenced);
     }

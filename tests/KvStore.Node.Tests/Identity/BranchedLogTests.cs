@@ -100,11 +100,11 @@ public sealed class BranchedLogTests
     {
         var sound = Live(_members[0], "3:10-20!");
         var late = Live(_members[2], "4:80-90");
-        var before = late.Known.LastNewId;
+        var before = late.Known.LastUrgentChange;
 
         late.Meet(Live(_members[1], "3:10-50! 4:51-90")).Should().Be(Admitted);
 
-        late.Known.LastNewId.Should().BeGreaterThan(before);
+        late.Known.LastUrgentChange.Should().BeGreaterThan(before);
         sound.Meet(late.Restart()).Should().Be(Branched);
     }
 

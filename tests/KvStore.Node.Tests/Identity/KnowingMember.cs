@@ -113,7 +113,6 @@ internal sealed class KnowingMember
             LogEnd = new LogIndex(logEnd ?? Status.AppliedIndex.Value),
             HasHadLeader = true,
             WasForced = isForced,
-            BeginsAlone = isForced,
         };
         return new KnowingMember(
             Known.ToStore(),

@@ -1,6 +1,8 @@
 using System.Net;
 using System.Text.Json;
 using Google.Protobuf;
+using KvStore.Grpc;
+using KvStore.PeerTransport;
 using KvStore.Platform;
 using KvStore.Platform.Linux;
 using KvStore.Primitives;
@@ -199,22 +201,24 @@ public sealed class AutoStartTests
                 PeerUrls = { victim.PeerURLs },
                 OldMember = victim.ID,
             };
+            Task AskAsync(int voter) =>
+                PeerNetwork.AskAsync(
+                    [cluster.PeerUrl(voter)],
+                    ReplacementCall.Method,
+                    request.ToByteArray(),
+                    cluster.Certificate(certificate),
+                    ReplacementCall.Timeout,
+                    TestContext.Current.CancellationToken
+                );
+
             return cluster.UntilAsync($"the leader says: {reason}", async () =>
             {
-                var errors = await Task.WhenAll(
-                    Enumerable
-                        .Range(0, 3)
-                        .Select(voter =>
-                            ReplacementCall.AskAsync(
-                                [cluster.PeerUrl(voter)],
-                                request,
-                                cluster.Certificate(certificate),
-                                TestContext.Current.CancellationToken
-                            )
-                        )
+                var voters = Enumerable.Range(0, 3);
+                var calls = voters.Select(voter =>
+                    Awaiting(() => AskAsync(voter)).Should().ThrowAsync<GrpcException>()
                 );
-                errors.Should().NotContainNulls();
-                return errors.Any(error => error!.Contains(reason, StringComparison.Ordinal));
+                var errors = await Task.WhenAll(calls);
+                return errors.Any(error => error.Which.Message.Contains(reason, StringComparison.Ordinal));
             });
         }
 

@@ -44,9 +44,7 @@ internal sealed class SimulatedGate
 
     /// <summary>The reason why the real server would exit now, or null if it would keep running.</summary>
     public string? ReasonToExit =>
-        _node.Status.IsRemoved || _known.RemovalOf(_node.Status) != Removal.None
-            ? "it was removed"
-            : _known.Fence?.Reason;
+        _known.RemovalOf(_node.Status) != Removal.None ? "it was removed" : _known.Fence?.Reason;
 
     /// <summary>False if the server would refuse even serializable reads.</summary>
     public bool Serves =>
@@ -87,7 +85,7 @@ internal sealed class SimulatedGate
     {
         _known.OnAnswer(peer, refusal);
         if (introduction is not null)
-            _known.OnDirectoryRefused(peer, introduction, _node.Status);
+            _known.JudgeAndFence(peer, introduction, _node.Status);
         HaltIfFenced();
     }
 
@@ -96,7 +94,7 @@ internal sealed class SimulatedGate
         _known.Update(_node.Status);
         _known.HasKeys = _node.Applied.RetainedBytes > 0;
         HaltIfFenced();
-        if (now >= _saveDue || _known.LastNewId > _saved)
+        if (now >= _saveDue || _known.LastUrgentChange > _saved)
         {
             _saveDue = now + _saveInterval;
             TrySaveUpTo(_known.Changes);

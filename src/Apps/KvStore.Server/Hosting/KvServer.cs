@@ -159,7 +159,6 @@ internal sealed class KvServer : IAsyncDisposable
         _ = new MemoryTrimmer(_parts.Descriptors.Clients, _parts.Memory, Logger).RunAsync(_stopping.Token);
         var clients = new ClientStartup(_parts, member, _clientListeners, wasConverted: _takeover is not null);
         _clientStartup = clients.RunAsync(_ending, _stopping.Token);
-        _ = exit.WatchAsync(_stopping.Token);
         if (verification.IsDue)
             _ = verification.RunAsync(_clientStartup, wasRepaired, _repair.SetResult, _stopping.Token);
     }
@@ -182,12 +181,13 @@ internal sealed class KvServer : IAsyncDisposable
         foreach (var (flag, urls) in ListenersOf(Options))
             _parts.Sockets.Bind(flag, urls);
         _tracing = Tracing.Start(Options.Tracing);
-        DataDirectories.PrepareData(Options, Logger);
+        DataDirectories.Prepare(_parts, "data-dir", Options.DataDirectory);
         SelfSignedCertificates.Prepare(Options, Logger, TimeProvider.System);
         var metrics = _parts.Metrics;
         metrics.Certificates = new CertificateExpiry(TlsSetup.Check(Options, Logger), Logger, TimeProvider.System);
         _expiryChecks = metrics.Certificates.StartLogging();
-        DataDirectories.PrepareWal(Options, Logger);
+        if (Options.WalDirectory is { } wal)
+            DataDirectories.Prepare(_parts, "wal-dir", Path.GetFullPath(wal));
         if (Options.Audit is { } audit)
             _audit = new AuditLog(audit, Options.Name, Options.Memory, Logger);
         metrics.Audit = _audit;

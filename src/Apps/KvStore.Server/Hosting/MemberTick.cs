@@ -41,6 +41,6 @@ internal sealed class MemberTick(
         if (gate.OnTick(now) is { } command)
             node.TryPropose([new Proposal(RequestId.None, command)]);
         archive?.Feed.ClusterHistory = gate.History;
-        exit.OnTick();
+        exit.OnTick(now);
     }
 }

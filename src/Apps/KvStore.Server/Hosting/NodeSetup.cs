@@ -1,6 +1,5 @@
 using KvStore.Node;
 using KvStore.Platform.Linux;
-using KvStore.Primitives;
 using KvStore.RocksDb;
 using Serilog;
 
@@ -75,7 +74,7 @@ internal static class NodeSetup
         var options = parts.Options;
         var file = new IdentityFile(parts.Files, DirectoriesInUse(parts));
         var opened = node.Opened with { MembersOfEtcd = takeover?.MembersWithData ?? [] };
-        var gate = new HistoryGate(file, opened, node, options.ElectionTimeout, new Prng(Entropy.NextSeed()), logger);
+        var gate = new HistoryGate(file, opened, node, options.ElectionTimeout, logger);
         // Mark --force-new-cluster as used only now, when the new cluster's history is on disk.
         if (options.Maintenance.ForcesNewCluster)
             new ForceMarker(parts.Files, AsGiven(options)).Spend();

@@ -3,6 +3,7 @@ using KvStore.Grpc;
 using KvStore.Node;
 using KvStore.PeerTransport;
 using KvStore.Platform;
+using KvStore.Platform.Linux;
 using KvStore.Primitives;
 using KvStore.Protocol.Commands;
 using KvStore.Protocol.Identities;
@@ -39,12 +40,13 @@ internal sealed class HistoryGate : IPeerGate
     private readonly KvNode _node;
     private readonly TimeSpan _electionMax;
     private readonly ILogger _logger;
-    private readonly Prng _prng;
+    private readonly Prng _prng = new(Entropy.NextSeed());
     private readonly Acquaintances _known;
     private Task<bool> _saving = Task.FromResult(true);
+
+    // The values of Acquaintances.Changes in the last successful write, and in the last write that began.
     private long _saved;
-    private long _lastNewId;
-    private ulong _loggedHistory;
+    private long _attempted;
     private (ulong History, string? Text) _brief;
     private Instant _saveDue;
     private Instant _proposeDue;
@@ -52,23 +54,15 @@ internal sealed class HistoryGate : IPeerGate
 
     /// <summary>Reads the identity file, and rewrites it if this start changes it.</summary>
     /// <exception cref="StorageException">The file is damaged or cannot be written.</exception>
-    public HistoryGate(
-        IdentityFile file,
-        OpenedData opened,
-        KvNode node,
-        TimeSpan electionTimeout,
-        Prng prng,
-        ILogger logger
-    )
+    public HistoryGate(IdentityFile file, OpenedData opened, KvNode node, TimeSpan electionTimeout, ILogger logger)
     {
         _file = file;
         _node = node;
         _electionMax = ElectionTimeoutsMax * electionTimeout;
         Rivals = new RivalMembers(logger, TimeProvider.System);
-        _prng = prng;
         _logger = logger;
         var stored = opened.IsNew ? null : file.Read();
-        _known = new Acquaintances(stored, opened, prng) { HasKeys = node.Applied.RetainedBytes > 0 };
+        _known = new Acquaintances(stored, opened, _prng) { HasKeys = node.Applied.RetainedBytes > 0 };
         if (!_known.ToStore().Equals(stored))
             file.Write(_known.ToStore());
     }
@@ -80,25 +74,11 @@ internal sealed class HistoryGate : IPeerGate
 
     public RivalMembers Rivals { get; }
 
-    /// <inheritdoc cref="Acquaintances.RemovalOf"/>
-    public Removal Removal
-    {
-        get
-        {
-            lock (_lock)
-                return _known.RemovalOf(_node.Status);
-        }
-    }
+    /// <summary>The result of <see cref="Acquaintances.RemovalOf"/> at the last tick or connection.</summary>
+    public Removal Removal { get; private set; }
 
-    /// <inheritdoc cref="Acquaintances.History"/>
-    public ulong History
-    {
-        get
-        {
-            lock (_lock)
-                return _known.History;
-        }
-    }
+    /// <summary>The value of <see cref="Acquaintances.History"/> at the last tick.</summary>
+    public ulong History { get; private set; }
 
     /// <summary>
     /// True if this member has no leader, and the cluster seems to go on without it: too many voters come from another
@@ -139,13 +119,7 @@ internal sealed class HistoryGate : IPeerGate
             return _known.Report(status);
     }
 
-    public string Introduce()
-    {
-        Introduction own;
-        lock (_lock)
-            own = _known.Introduce(_node.Status);
-        return EncodeWithState(own);
-    }
+    public string Introduce() => IntroduceWithState(isBrief: false);
 
     public PeerAnswer Check(MemberId from, string? introduction)
     {
@@ -165,28 +139,23 @@ internal sealed class HistoryGate : IPeerGate
             return Invalid;
         PeerAnswer answer;
         long needed;
-        long learned;
         lock (_lock)
         {
-            var before = _known.LastNewId;
             answer = _known.Fence is { } fence
                 ? PeerAnswer.Refuse(PeerRefusal.Other, fence.Reason)
                 : Answer(_known.Meet(from, peer, _node.Status), from, peer);
             needed = _known.NeededFor(from);
-            learned = _known.LastNewId > before ? _known.LastNewId : 0;
+            ActOnChanges();
         }
 
-        HaltIfFenced();
         if (answer.Refusal == PeerRefusal.WrongDirectory)
             return answer with { Introduction = Introduce() };
         if (IsOfRival(answer.Refusal))
         {
             Rivals.OnHeard(from, peer);
-            return answer with { Introduction = IntroduceToRival() };
+            return answer with { Introduction = IntroduceWithState(isBrief: true) };
         }
 
-        if (learned > needed)
-            _ = SaveUpTo(learned);
         // Store the ID of the peer's data directory before admitting the peer. Otherwise this member could count its
         // vote, crash, and forget which directory had voted.
         if (answer.IsOK && !await TrySaveAsync(needed, cancellationToken))
@@ -220,13 +189,13 @@ internal sealed class HistoryGate : IPeerGate
         {
             _known.OnAnswer(peer, answer.Refusal);
             if (answer.Refusal == PeerRefusal.WrongDirectory && introduction is not null)
-                _known.OnDirectoryRefused(peer, introduction, _node.Status);
+                _known.JudgeAndFence(peer, introduction, _node.Status);
+            ActOnChanges();
         }
 
-        HaltIfFenced();
         // A peer of an older release also refuses this member as "removed" if that peer was recovered or forced into a
         // new cluster without it. If this member has a leader and knows of no removal, assume that this happened.
-        var isWorking = _node.Status is { HasLeader: true, IsRemoved: false } && Removal == Removal.None;
+        var isWorking = _node.Status.HasLeader && Removal == Removal.None;
         var isOfOlderRival = answer.Refusal == PeerRefusal.RemovedOrLeftBehind && isWorking;
         if (IsOfRival(answer.Refusal) || isOfOlderRival)
             Rivals.OnHeard(peer, introduction);
@@ -239,58 +208,40 @@ internal sealed class HistoryGate : IPeerGate
     public byte[]? OnTick(Instant now)
     {
         var status = _node.Status;
-        long unsaved = 0;
-        ulong learned = 0;
-        MemberAttributes? proposed = null;
+        var historyBefore = History;
+        bool proposes;
         lock (_lock)
         {
             _known.Update(status);
             _known.HasKeys = _node.Applied.RetainedBytes > 0;
-            if (_known.History != _loggedHistory)
-            {
-                learned = _known.History;
-                _loggedHistory = learned;
-            }
-
-            // A write in progress may lack the latest changes, so they stay due until it has ended.
-            var isSaveDue = now >= _saveDue || _known.LastNewId > _lastNewId;
-            if (_known.Changes > _saved && isSaveDue && _saving.IsCompleted)
-            {
-                _lastNewId = _known.LastNewId;
-                unsaved = _known.Changes;
-                _saveDue = now + _saveInterval;
-            }
-
-            if (now >= _proposeDue && _known.MayProposeHistory(status))
-            {
-                proposed = new MemberAttributes { History = Acquaintances.NewId(_prng) };
-                _proposeDue = now + _proposeInterval;
-            }
+            ActOnChanges();
+            proposes = now >= _proposeDue && _known.MayProposeHistory(status);
+            History = _known.History;
         }
 
-        if (learned != 0)
-            _logger.Info("the cluster's history has an ID", ("history-id", $"{learned:x}"));
-        HaltIfFenced();
-        _ = SaveUpTo(unsaved);
-        return proposed is null ? null : new Command { MemberAttributes = proposed }.ToByteArray();
+        if (History != historyBefore)
+            _logger.Info("the cluster's history has an ID", ("history-id", $"{History:x}"));
+        if (!proposes)
+            return null;
+        _proposeDue = now + _proposeInterval;
+        var proposed = new MemberAttributes { History = Acquaintances.NewId(_prng) };
+        return new Command { MemberAttributes = proposed }.ToByteArray();
     }
 
     private static PeerAnswer Invalid =>
         PeerAnswer.Fail(StatusCode.InvalidArgument, "the peer's introduction is invalid");
 
-    /// <summary>Also begins to store the fence. If an earlier write is in progress, the next tick does that.</summary>
-    private void HaltIfFenced()
+    /// <summary>
+    /// Publishes a removal, halts a fenced node, and begins to store the changes if they are urgent or due. If an
+    /// earlier write is in progress, a later tick stores them. The caller holds the lock.
+    /// </summary>
+    private void ActOnChanges()
     {
-        long changes;
-        lock (_lock)
-        {
-            if (_known.Fence is null || _fence is not null)
-                return;
-            changes = _known.Changes;
-        }
-
-        _node.Halt();
-        _ = SaveUpTo(changes);
+        Removal = _known.RemovalOf(_node.Status);
+        if (_known.Fence is not null)
+            _node.Halt();
+        if (_known.LastUrgentChange > _attempted || _node.Now >= _saveDue)
+            _ = SaveUpTo(_known.Changes);
     }
 
     private async ValueTask<bool> TrySaveAsync(long changes, CancellationToken cancellationToken)
@@ -332,11 +283,11 @@ internal sealed class HistoryGate : IPeerGate
     private bool Save()
     {
         Introduction known;
-        long changes;
         lock (_lock)
         {
             known = _known.ToStore();
-            changes = _known.Changes;
+            _attempted = _known.Changes;
+            _saveDue = _node.Now + _saveInterval;
         }
         try
         {
@@ -356,7 +307,7 @@ internal sealed class HistoryGate : IPeerGate
         }
 
         lock (_lock)
-            _saved = changes;
+            _saved = _attempted;
         return true;
     }
 
@@ -404,16 +355,11 @@ internal sealed class HistoryGate : IPeerGate
         return history + FormattableString.Invariant($" (restored at revision {member.RestoredAt})");
     }
 
-    private string IntroduceToRival()
+    private string IntroduceWithState(bool isBrief)
     {
         Introduction own;
         lock (_lock)
-            own = _known.IntroduceBriefly();
-        return EncodeWithState(own);
-    }
-
-    private string EncodeWithState(Introduction own)
-    {
+            own = isBrief ? _known.IntroduceBriefly() : _known.Introduce(_node.Status);
         using var view = _node.OpenView();
         own.Revision = view.Current.Value;
         own.HasLeader = _node.Status.HasLeader;

@@ -1,5 +1,5 @@
-using System.Diagnostics;
 using KvStore.Node;
+using KvStore.Primitives;
 
 namespace KvStore.Server;
 
@@ -20,35 +20,24 @@ internal sealed class MemberExit(ServerParts parts, RunningMember member, TaskCo
     /// </summary>
     private static readonly TimeSpan _leavingMax = TimeSpan.FromMinutes(1);
 
-    private static readonly TimeSpan _leavingPoll = TimeSpan.FromMilliseconds(100);
+    private Instant? _removedAt;
+    private Task? _exiting;
 
-    private readonly TaskCompletionSource _mustExit = new(TaskCreationOptions.RunContinuationsAsynchronously);
-
-    public void OnTick()
+    public void OnTick(Instant now)
     {
-        if (member.Gate.Fence is not null || member.Gate.Removal != Removal.None || member.Node.Status.IsRemoved)
-            _mustExit.TrySetResult();
+        // A removal is stored as a fence, too, which must not cut the grace period short.
+        if (_removedAt is null && member.Gate.Fence is { } fence)
+            ending.TrySetException(new FencedException(fence, parts.Options.DataDirectory));
+        else if (member.Gate.Removal != Removal.None)
+            _removedAt ??= now;
+        // A removed leader keeps running until the other members know about its removal (RAFT-16). Until then, they
+        // might not have a majority without it.
+        if (_removedAt is { } since && (!member.Node.Status.IsLeaving || now - since >= _leavingMax))
+            _exiting ??= Task.Run(ExitAsRemovedAsync);
     }
 
-    public async Task WatchAsync(CancellationToken stopping)
+    private async Task ExitAsRemovedAsync()
     {
-        try
-        {
-            await _mustExit.Task.WaitAsync(stopping);
-            if (member.Gate.Fence is { } fence)
-                ending.TrySetException(new FencedException(fence, parts.Options.DataDirectory));
-            else
-                await ExitAsRemovedAsync(stopping);
-        }
-        catch (OperationCanceledException)
-        {
-            // The member is stopping already.
-        }
-    }
-
-    private async Task ExitAsRemovedAsync(CancellationToken stopping)
-    {
-        await WaitUntilRemovalIsKnownAsync(stopping);
         var isConfirmed = await member.Gate.TryFenceAsRemovedAsync();
         var advice = isConfirmed
             ? Remedies.AfterRemoval
@@ -57,20 +46,8 @@ internal sealed class MemberExit(ServerParts parts, RunningMember member, TaskCo
             $"the member has been permanently removed from the cluster; {advice}",
             ("data-dir", parts.Options.DataDirectory)
         );
-        await Task.Delay(_removedGrace, stopping);
+        await Task.Delay(_removedGrace);
         // The exit code is 0, because a restart would not help.
         ending.TrySetResult(0);
-    }
-
-    /// <summary>
-    /// A removed leader keeps running until the other members know about its removal (RAFT-16). Until then, they might
-    /// not have a majority without it.
-    /// </summary>
-    private async Task WaitUntilRemovalIsKnownAsync(CancellationToken stopping)
-    {
-        using var poll = new PeriodicTimer(_leavingPoll);
-        var since = Stopwatch.GetTimestamp();
-        while (member.Node.Status.IsLeaving && Stopwatch.GetElapsedTime(since) < _leavingMax)
-            await poll.WaitForNextTickAsync(stopping);
     }
 }

@@ -1,12 +1,10 @@
-using KvStore.Grpc;
 using KvStore.Node;
 using KvStore.Platform.Linux;
-using Serilog;
 
 namespace KvStore.Server;
 
 /// <summary>
-/// Finds out from the flags, discovery and DNS who a starting process is meant to be. A member with data reads its
+/// Finds out from the flags and discovery who a starting process is meant to be. A member with data reads its
 /// identity from its log, and <see cref="EmptyStart"/> runs a member without.
 /// </summary>
 internal static class Bootstrap
@@ -26,8 +24,6 @@ internal static class Bootstrap
         var logger = parts.Logger;
         if (options.AutoStart is not null)
             await parts.Probes.StartAsync(EmptyStart.Describe(WaitReasons.Asking));
-        if (!IsDiscovered(options) && options.InitialCluster.ContainsKey(options.Name))
-            await CheckOwnUrlsAsync(options, logger, stop);
         if (options.Discovery is { } discovery)
         {
             var registry = new RegistryDiscovery(logger, TimeProvider.System);
@@ -75,53 +71,6 @@ internal static class Bootstrap
         return BootstrapPlan.Found([.. founders], options.InitialClusterToken, options.Name);
     }
 
-    /// <summary>The name in --initial-cluster whose URLs have the same addresses as these, or null.</summary>
-    public static async Task<string?> NameOfAsync(
-        ServerOptions options,
-        IReadOnlyList<string> urls,
-        ILogger logger,
-        CancellationToken stop
-    )
-    {
-        foreach (var (name, given) in options.InitialCluster)
-        {
-            if (await IsAtAsync(urls, given, logger, stop))
-                return name;
-        }
-
-        return null;
-    }
-
-    private static bool IsDiscovered(ServerOptions options) =>
+    public static bool IsDiscovered(ServerOptions options) =>
         options.Discovery is not null || options.DiscoveryDomain is not null;
-
-    /// <summary>Checks that --initial-cluster and the advertised peer URLs agree, resolving host names.</summary>
-    private static async Task CheckOwnUrlsAsync(ServerOptions options, ILogger logger, CancellationToken stop)
-    {
-        var own = options.InitialCluster[options.Name];
-        if (
-            OwnUrls.Difference(options.Name, own, options.AdvertisePeer) is { } difference
-            && !await IsAtAsync(own, options.AdvertisePeer, logger, stop)
-        )
-            throw new StartException(difference);
-    }
-
-    private static Task<bool> IsAtAsync(
-        IReadOnlyList<string> left,
-        IReadOnlyList<string> right,
-        ILogger logger,
-        CancellationToken stop
-    ) =>
-        SameMember.IsAtAsync(
-            left,
-            right,
-            SameMember.Patience,
-            problem =>
-                logger.Warn(
-                    "failed to resolve URL Host",
-                    ("urls", string.Join(',', left.Concat(right))),
-                    ("error", problem)
-                ),
-            stop
-        );
 }

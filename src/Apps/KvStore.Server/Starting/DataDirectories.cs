@@ -1,29 +1,18 @@
 using KvStore.Platform.Linux;
-using Serilog;
 
 namespace KvStore.Server;
 
 /// <summary>Creates the directories of --data-dir and --wal-dir, and warns about their permissions.</summary>
 internal static class DataDirectories
 {
-    public static void PrepareData(ServerOptions options, ILogger logger)
+    public static void Prepare(ServerParts parts, string flag, string path)
     {
-        Prepare("data-dir", options.DataDirectory, logger);
-        // A restore moves the data directory into place. A loss of power must not bring back the old directory.
-        if (!options.UnsafeNoSync)
-            FileNames.Sync(Path.TrimEndingDirectorySeparator(options.DataDirectory));
-    }
-
-    /// <summary>
-    /// Gives the directory of --wal-dir the permissions of the data directory, and syncs its entry to disk.
-    /// </summary>
-    public static void PrepareWal(ServerOptions options, ILogger logger)
-    {
-        if (options.WalDirectory is not { } directory)
-            return;
-        var path = Path.GetFullPath(directory);
-        Prepare("wal-dir", path, logger);
-        if (!options.UnsafeNoSync)
+        var access = OsFileSystem.PrepareDataDirectory(path);
+        var warning = access == DirectoryAccess.Open ? DirectoryWarnings.Open : DirectoryWarnings.Closed;
+        if (access != DirectoryAccess.Private)
+            parts.Logger.Warn(warning, (flag, path));
+        // A restore moves the directory into place. A loss of power must not bring back the old directory.
+        if (!parts.Options.UnsafeNoSync)
             FileNames.Sync(Path.TrimEndingDirectorySeparator(path));
     }
 
@@ -40,13 +29,5 @@ internal static class DataDirectories
             new OsFileSystem().CreateDirectory(directory);
             parts.Pins.Pin(directory);
         }
-    }
-
-    private static void Prepare(string flag, string path, ILogger logger)
-    {
-        var access = OsFileSystem.PrepareDataDirectory(path);
-        if (access == DirectoryAccess.Private)
-            return;
-        logger.Warn(access == DirectoryAccess.Open ? DirectoryWarnings.Open : DirectoryWarnings.Closed, (flag, path));
     }
 }

@@ -1,11 +1,13 @@
 using System.Diagnostics;
 using Google.Protobuf;
+using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Node;
 using KvStore.PeerTransport;
 using KvStore.Platform;
 using KvStore.Protocol.Starts;
 using Microsoft.AspNetCore.Builder;
+using static KvStore.Node.StartDecision;
 using Kind = KvStore.Protocol.Starts.MemberReport.Types.Kind;
 
 namespace KvStore.Server;
@@ -17,8 +19,6 @@ namespace KvStore.Server;
 /// </summary>
 internal sealed class EmptyStart
 {
-    private static readonly TimeSpan _logInterval = TimeSpan.FromSeconds(30);
-
     /// <summary>Twice the longest backoff with which members redial a peer.</summary>
     private static readonly TimeSpan _quietTime = TimeSpan.FromSeconds(2);
 
@@ -28,36 +28,42 @@ internal sealed class EmptyStart
     private static readonly TimeSpan _joinRetryDelay = TimeSpan.FromMilliseconds(200);
 
     private readonly ServerParts _parts;
-    private readonly InitialState _state;
-    private readonly BootstrapPlan? _founding;
     private readonly PeerSurvey _survey;
     private readonly DirectoryFence _directory;
     private WebApplication? _listener;
-    private volatile bool _hasSeenData;
+    private volatile StartFacts _facts;
     private long _quietSince;
     private long? _oldMemberSilentSince;
-    private string? _loggedReason;
-    private long _loggedAt;
 
     /// <summary>Unlike those of the parts, <paramref name="options"/> list the members that discovery found.</summary>
     public EmptyStart(ServerParts parts, ServerOptions options)
     {
         (_parts, Options) = (parts, options);
-        _state = options.AutoStart is null ? InitialState.New : InitialState.Auto;
-        _founding = Bootstrap.FoundingPlan(options);
         _survey = PeerSurvey.OfInitialCluster(options);
         _survey.Request.AtOnce = options.AutoStart is null;
         _survey.FollowsListOf = report => MayBeOwnCluster(report.Cluster);
         if (options.JoinsExistingCluster)
         {
-            _state = InitialState.Existing;
             _survey.AnswerTimeout = GrpcChannelOptions.ConnectTimeoutDefault;
             // The cluster may have no majority until this member has joined.
             _survey.TimeoutAfterData = options.ElectionTimeout / 2;
         }
 
+        var stateUnlessJoining = options.AutoStart is null ? InitialState.New : InitialState.Auto;
+        var founding = Bootstrap.FoundingPlan(options);
+        _facts = new StartFacts
+        {
+            State = options.JoinsExistingCluster ? InitialState.Existing : stateUnlessJoining,
+            DataDirectory = options.DataDirectory,
+            Name = options.Name,
+            PeerUrls = _survey.OwnUrls,
+            Founding = founding,
+            AllowsFounding = options.AutoStart is not { AllowsFounding: false },
+            ReplaceAfter = options.AutoStart?.ReplaceAfter ?? TimeSpan.MaxValue,
+            Peers = [],
+        };
         _directory = NodeSetup.FenceOf(parts);
-        if (_founding is null || _directory.StoredWithoutLog is not { } fence || !FenceRules.Concerns(fence, _founding))
+        if (founding is null || _directory.StoredWithoutLog is not { } fence || !FenceRules.Concerns(fence, founding))
             return;
         foreach (var witness in fence.Witnesses)
             _survey.Add(name: "", witness.Split(','));
@@ -65,21 +71,20 @@ internal sealed class EmptyStart
 
     private ServerOptions Options { get; }
 
-    private bool AllowsFounding => Options.AutoStart is not { AllowsFounding: false };
-
     public static string Describe(string reason) => $"the member has no data and waits: {reason}";
 
     /// <param name="hasLog">Looks whether the data directory has a log now.</param>
     /// <param name="stop">Ends the wait with an exception.</param>
     public async Task<BootstrapPlan> PlanAsync(Func<bool> hasLog, CancellationToken stop)
     {
+        await CheckOwnUrlsAsync(stop);
         if (Options.AutoStart is { HasMutualTls: true })
             _listener = await ListenAsync(stop);
         try
         {
             var plan = await WaitForPlanAsync(hasLog, stop);
             _parts.Probes.Reason = "the member is starting";
-            if (_state == InitialState.Auto)
+            if (_facts.State == InitialState.Auto)
                 LogStart(plan);
             return plan;
         }
@@ -89,6 +94,16 @@ internal sealed class EmptyStart
         }
     }
 
+    /// <summary>Checks that --initial-cluster and the advertised peer URLs agree, resolving host names.</summary>
+    private async Task CheckOwnUrlsAsync(CancellationToken stop)
+    {
+        if (Bootstrap.IsDiscovered(Options) || !Options.InitialCluster.TryGetValue(Options.Name, out var own))
+            return;
+        var difference = OwnUrls.Difference(Options.Name, own, Options.AdvertisePeer);
+        if (difference is not null && !await IsAtAsync(own, Options.AdvertisePeer, stop))
+            throw new StartException(difference);
+    }
+
     private Task<WebApplication> ListenAsync(CancellationToken stop) =>
         PeerEndpoint.ListenAsync(_parts, new EmptyPeer(PeerCallNames.Report, Report, OnDialled), stop);
 
@@ -96,17 +111,17 @@ internal sealed class EmptyStart
         new MemberReport
         {
             Kind = Kind.Empty,
-            Cluster = _founding?.Cluster.Value ?? 0,
-            Member = _founding?.Self.Value ?? 0,
-            AllowsFounding = AllowsFounding,
-            HasSeenData = _hasSeenData,
+            Cluster = _facts.Founding?.Cluster.Value ?? 0,
+            Member = _facts.Founding?.Self.Value ?? 0,
+            AllowsFounding = _facts.AllowsFounding,
+            HasSeenData = _facts.HasSeenData,
         }.ToByteArray();
 
     private void OnDialled(PeerHandshake peer)
     {
         Volatile.Write(ref _quietSince, Stopwatch.GetTimestamp());
         // A founding member is asked anyway, and may advertise its URLs in another spelling than --initial-cluster.
-        var isFounder = _founding is not null && _founding.Members.Any(founder => founder.Id == peer.From);
+        var isFounder = _facts.Founding is { } plan && plan.Members.Any(founder => founder.Id == peer.From);
         if (!isFounder && MayBeOwnCluster(peer.Cluster.Value))
             _survey.Add(name: "", peer.FromUrls);
     }
@@ -114,7 +129,8 @@ internal sealed class EmptyStart
     // A stranger's peers must not become witnesses of a founder's fence, which would then outlast its cause.
     // With auto, any cluster may be the one to join, because a restore changes the cluster ID.
     private bool MayBeOwnCluster(ulong cluster) =>
-        _state == InitialState.Auto || (_state == InitialState.New && cluster == _founding?.Cluster.Value);
+        _facts.State == InitialState.Auto
+        || (_facts.State == InitialState.New && cluster == _facts.Founding?.Cluster.Value);
 
     private async Task<BootstrapPlan> WaitForPlanAsync(Func<bool> hasLog, CancellationToken stop)
     {
@@ -122,98 +138,95 @@ internal sealed class EmptyStart
         Volatile.Write(ref _quietSince, since);
         while (true)
         {
-            var isOverdue = _state == InitialState.Existing && Stopwatch.GetElapsedTime(since) >= _joinTimeout;
-            _survey.LooksForEtcd = _state == InitialState.New || isOverdue;
+            var isOverdue = _facts.State == InitialState.Existing && Stopwatch.GetElapsedTime(since) >= _joinTimeout;
+            _survey.LooksForEtcd = _facts.State == InitialState.New || isOverdue;
             var peers = await _survey.AskAllAsync(stop);
             if (hasLog())
                 throw new StartException($"data has appeared in {Options.DataDirectory}; start the member again");
-            _hasSeenData |= peers.Any(static peer => peer.Kind is Kind.HasData or Kind.OlderRelease);
-            switch (await DecideAsync(FactsOf(peers, isOverdue), stop))
+            _facts = FactsWith(peers, isOverdue);
+            switch (_directory.Decide(_facts))
             {
-                case StartDecision.Start start:
+                case Start start:
                     return start.Plan;
-                case StartDecision.Refuse { Fence: null } refusal:
+                case Refuse { Fence: null } refusal:
                     throw new StartException(refusal.Reason);
-                case StartDecision.Refuse refusal:
+                case Refuse refusal:
                     throw new FencedException(refusal.Reason, refusal.IsRemoved);
-                case StartDecision.Replace replace:
-                    if (await AskToReplaceAsync(replace, stop) is { } error)
-                        await WaitAsync(new(WaitReasons.Refused(error), IsOldMemberSilent: true), peers, stop);
+                case Resolve { Member: var member }:
+                    _facts.Resolved[member.Id] = await NameOfAsync(member.PeerUrls, stop);
                     break;
-                case StartDecision.Wait when _state == InitialState.Existing:
+                case Replace replace:
+                    await ReplaceAsync(replace, stop);
+                    break;
+                case Wait when _facts.State == InitialState.Existing:
                     await Task.Delay(_joinRetryDelay, stop);
                     break;
-                case StartDecision.Wait wait:
-                    await WaitAsync(wait, peers, stop);
+                case Wait wait:
+                    await WaitAsync(wait, stop);
                     break;
             }
         }
     }
 
-    private async Task<StartDecision> DecideAsync(StartFacts facts, CancellationToken stop)
+    /// <summary>The name in --initial-cluster whose URLs have the same addresses as these, or null.</summary>
+    private async Task<string?> NameOfAsync(IReadOnlyList<string> urls, CancellationToken stop)
     {
-        while (true)
+        foreach (var (name, given) in Options.InitialCluster)
         {
-            var decision = _directory.Decide(facts);
-            if (decision is not StartDecision.Resolve { Member: var member })
-                return decision;
-            facts.Resolved[member.Id] = await Bootstrap.NameOfAsync(Options, member.PeerUrls, _parts.Logger, stop);
+            if (await IsAtAsync(urls, given, stop))
+                return name;
         }
+
+        return null;
     }
 
-    private async Task WaitAsync(StartDecision.Wait wait, IReadOnlyList<AskedPeer> peers, CancellationToken stop)
+    private Task<bool> IsAtAsync(IReadOnlyList<string> left, IReadOnlyList<string> right, CancellationToken stop)
     {
-        if (_state == InitialState.New)
+        var urls = string.Join(',', left.Concat(right));
+        void Warn(string error) => _parts.Logger.Warn("failed to resolve URL Host", ("urls", urls), ("error", error));
+        return SameMember.IsAtAsync(left, right, SameMember.Patience, Warn, stop);
+    }
+
+    private async Task WaitAsync(Wait wait, CancellationToken stop)
+    {
+        if (_facts.State == InitialState.New)
             _listener ??= await ListenAsync(stop);
-        await _parts.Probes.StartAsync(Describe(wait.Reason));
+        await _parts.Probes.ShowWaitAsync(Describe(wait.Reason), _facts.Peers);
         _oldMemberSilentSince = wait.IsOldMemberSilent ? _oldMemberSilentSince ?? Stopwatch.GetTimestamp() : null;
-        Show(wait.Reason, peers);
         // Ask more often than elections happen, so that all founding members take part in the first one.
         await Task.Delay(Options.ElectionTimeout / 2, stop);
     }
 
-    private StartFacts FactsOf(IReadOnlyList<AskedPeer> peers, bool isOverdue) =>
-        new()
+    private StartFacts FactsWith(IReadOnlyList<AskedPeer> peers, bool isOverdue) =>
+        _facts with
         {
-            State = _state,
-            DataDirectory = Options.DataDirectory,
-            Name = Options.Name,
-            PeerUrls = _survey.OwnUrls,
-            Founding = _founding,
-            AllowsFounding = AllowsFounding,
-            ReplaceAfter = Options.AutoStart?.ReplaceAfter ?? TimeSpan.MaxValue,
             IsOverdue = isOverdue,
             Peers = peers,
-            HasSeenData = _hasSeenData,
+            HasSeenData = _facts.HasSeenData || peers.Any(static peer => peer.MayHaveData),
             IsQuiet = _listener is null || Stopwatch.GetElapsedTime(Volatile.Read(ref _quietSince)) >= _quietTime,
             OldMemberSilentFor = _oldMemberSilentSince is { } since ? Stopwatch.GetElapsedTime(since) : TimeSpan.Zero,
         };
 
     /// <summary>After a success, the next survey finds the successor as a learner that has never run.</summary>
-    private Task<string?> AskToReplaceAsync(StartDecision.Replace replace, CancellationToken stop)
+    private async Task ReplaceAsync(Replace replace, CancellationToken stop)
     {
         var request = new ReplaceRequest
         {
             Name = Options.Name,
             PeerUrls = { _survey.OwnUrls },
             OldMember = replace.Old.Value,
-        };
-        return ReplacementCall.AskAsync(replace.Leader.Urls, request, TlsSetup.ForPeers(Options), stop);
-    }
-
-    private void Show(string reason, IReadOnlyList<AskedPeer> peers)
-    {
-        if (reason == _loggedReason && Stopwatch.GetElapsedTime(_loggedAt) < _logInterval)
-            return;
-        _loggedReason = reason;
-        _loggedAt = Stopwatch.GetTimestamp();
-        var errors = peers
-            .Where(static peer => peer.Error is not null)
-            .Select(static peer => $"{peer.Name}: {peer.Error}");
-        _parts.Logger.Warn(
-            Describe(reason),
-            [("data-dir", Options.DataDirectory), ("errors", string.Join("; ", errors)), .. Options.RepairAdviceFields]
-        );
+        }.ToByteArray();
+        try
+        {
+            var leader = replace.Leader.Urls;
+            var tls = TlsSetup.ForPeers(Options);
+            await PeerNetwork.AskAsync(leader, ReplacementCall.Method, request, tls, ReplacementCall.Timeout, stop);
+        }
+        catch (GrpcException refused)
+        {
+            stop.ThrowIfCancellationRequested();
+            await WaitAsync(new Wait(WaitReasons.Refused(refused.Message), IsOldMemberSilent: true), stop);
+        }
     }
 
     private void LogStart(BootstrapPlan plan)

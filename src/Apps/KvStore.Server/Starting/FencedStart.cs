@@ -37,10 +37,7 @@ internal static class FencedStart
                     throw new FencedException(refusal.Reason, refusal.IsRemoved);
                 if (decision is not StartDecision.Wait wait)
                     break;
-                var reason = Describe(wait.Reason);
-                if (reason != parts.Probes.Reason)
-                    parts.Logger.Warn(reason, [.. parts.Options.RepairAdviceFields]);
-                parts.Probes.Reason = reason;
+                await parts.Probes.ShowWaitAsync(Describe(wait.Reason), peers);
                 await Task.Delay(_pollInterval, stop);
             }
 

@@ -9,24 +9,20 @@ namespace KvStore.Server;
 /// </summary>
 internal sealed class LatePeerNetwork : IPeerNetwork
 {
-    // Removed members, kept until the transport is attached: a restarted node reports them only once, before the
+    // The last change of each peer. Removals are kept too: a restarted node reports them only once, before the
     // transport exists (C1 in docs/internals/testing/failures.md).
-    private readonly HashSet<MemberId> _removedEarly = [];
+    private readonly Dictionary<MemberId, Action<IPeerNetwork>> _early = [];
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<MemberId, IReadOnlyList<string>> _early = [];
     private IPeerNetwork? _network;
 
     public void Attach(IPeerNetwork network)
     {
         lock (_lock)
         {
-            foreach (var (member, urls) in _early)
-                network.SetPeer(member, urls);
-            foreach (var member in _removedEarly)
-                network.RemovePeer(member);
+            foreach (var change in _early.Values)
+                change(network);
             _early.Clear();
-            _removedEarly.Clear();
             Volatile.Write(ref _network, network);
         }
     }
@@ -42,33 +38,19 @@ internal sealed class LatePeerNetwork : IPeerNetwork
 
     public int PriorityOf(MemberId member) => Volatile.Read(ref _network)?.PriorityOf(member) ?? LeaderPriority.Default;
 
-    public void SetPeer(MemberId member, IReadOnlyList<string> urls)
+    public void SetPeer(MemberId member, IReadOnlyList<string> urls) =>
+        ApplyOrKeep(member, network => network.SetPeer(member, urls));
+
+    public void RemovePeer(MemberId member) => ApplyOrKeep(member, network => network.RemovePeer(member));
+
+    private void ApplyOrKeep(MemberId member, Action<IPeerNetwork> change)
     {
         lock (_lock)
         {
-            if (_network is { } network)
-            {
-                network.SetPeer(member, urls);
-                return;
-            }
-
-            _early[member] = urls;
-            _removedEarly.Remove(member);
-        }
-    }
-
-    public void RemovePeer(MemberId member)
-    {
-        lock (_lock)
-        {
-            if (_network is { } network)
-            {
-                network.RemovePeer(member);
-                return;
-            }
-
-            _early.Remove(member);
-            _removedEarly.Add(member);
+            if (_network is null)
+                _early[member] = change;
+            else
+                change(_network);
         }
     }
 }

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Text.Json;
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
@@ -46,6 +47,10 @@ internal sealed class PeerSurvey(ServerOptions options)
     /// </summary>
     public Predicate<MemberReport> FollowsListOf { get; set; } = static _ => false;
 
+    /// <summary>
+    /// Also finds members that still run etcd. If the wrong volumes were mounted, two members without data would
+    /// otherwise form an empty cluster with the IDs of the real one, and accept writes.
+    /// </summary>
     public bool LooksForEtcd { get; set; }
 
     public static PeerSurvey OfInitialCluster(ServerOptions options)
@@ -84,7 +89,7 @@ internal sealed class PeerSurvey(ServerOptions options)
     private async Task<AskedPeer> AskAsync(AskedPeer peer, CancellationTokenSource round, CancellationToken stop)
     {
         var probed = LooksForEtcd ? peer.Urls : [];
-        var isEtcd = Task.WhenAll(probed.Select(url => EtcdPeers.IsEtcdAsync(url, _tls, AnswerTimeout, stop)));
+        var isEtcd = Task.WhenAll(probed.Select(url => IsEtcdAsync(url, stop)));
         try
         {
             peer = peer with { Report = await ReportAsync(peer.Urls, round.Token) };
@@ -100,6 +105,24 @@ internal sealed class PeerSurvey(ServerOptions options)
         foreach (var member in FollowsListOf(peer.Report) ? peer.Report.Members : [])
             Add(member.Name, member.PeerUrls);
         return (await isEtcd).Contains(true) ? peer with { Report = new MemberReport { Kind = Kind.Etcd } } : peer;
+    }
+
+    /// <summary>Probes /members, where etcd lists its members and KvStore answers 404.</summary>
+    private async Task<bool> IsEtcdAsync(string url, CancellationToken stop)
+    {
+        try
+        {
+            var name = EndpointName.OfMember(url);
+            using var channel = new GrpcChannel([name], new GrpcChannelOptions { Tls = _tls });
+            Task<string> GetAsync(CancellationToken limit) => channel.GetTextAsync("/members", options: null, limit);
+            var text = await DialLimit.RunAsync([name], AnswerTimeout, GetAsync, stop);
+            using var members = JsonDocument.Parse(text);
+            return members.RootElement.ValueKind == JsonValueKind.Array;
+        }
+        catch (Exception other) when (other is GrpcException or JsonException)
+        {
+            return false;
+        }
     }
 
     private async Task<MemberReport> ReportAsync(IReadOnlyList<string> urls, CancellationToken stop)
@@ -130,16 +153,7 @@ internal sealed class PeerSurvey(ServerOptions options)
             Kind = Kind.OlderRelease,
             Cluster = list.Header.ClusterId,
             Member = list.Header.MemberId,
-            Members =
-            {
-                list.Members.Select(static member => new MemberRecord
-                {
-                    Id = member.ID,
-                    Name = member.Name,
-                    PeerUrls = { member.PeerURLs },
-                    ClientUrls = { member.ClientURLs },
-                    IsLearner = member.IsLearner,
-                }),
-            },
+            // MemberRecord has the fields of etcd's Member under the same numbers.
+            Members = { list.Members.Select(static member => MemberRecord.Parser.ParseFrom(member.ToByteArray())) },
         };
 }

@@ -1,5 +1,4 @@
 using System.Security.Cryptography.X509Certificates;
-using Google.Protobuf;
 using KvStore.Api;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
@@ -19,33 +18,12 @@ namespace KvStore.Server;
 /// </summary>
 internal sealed class ReplacementCall(KvNode node, NodeCalls calls, ServerOptions options, ILogger logger)
 {
-    private const string Method = "replace-me";
+    public const string Method = "replace-me";
 
     /// <summary>Longer than a read, a roll call and three changes take before the leader gives up on them.</summary>
-    private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(40);
+    public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(40);
 
     public void Handle(PeerNetwork network) => network.HandleWithCertificate(Method, AnswerAsync);
-
-    /// <summary>Returns null if the successor now has the URLs, or else the error.</summary>
-    /// <exception cref="OperationCanceledException"><paramref name="stop"/> was cancelled.</exception>
-    public static async Task<string?> AskAsync(
-        IReadOnlyList<string> leaderUrls,
-        ReplaceRequest request,
-        TlsClientOptions? tls,
-        CancellationToken stop
-    )
-    {
-        try
-        {
-            await PeerNetwork.AskAsync(leaderUrls, Method, request.ToByteArray(), tls, _timeout, stop);
-            return null;
-        }
-        catch (GrpcException refused)
-        {
-            stop.ThrowIfCancellationRequested();
-            return refused.Message;
-        }
-    }
 
     private async ValueTask<ReadOnlyMemory<byte>> AnswerAsync(
         X509Certificate2? certificate,
@@ -53,7 +31,7 @@ internal sealed class ReplacementCall(KvNode node, NodeCalls calls, ServerOption
         CancellationToken ended
     )
     {
-        var request = Parse(body);
+        var request = ReplaceRequest.Parser.ParseFrom(body.Span);
         var urls = MemberIdentity.Ordered(request.PeerUrls);
         Authorize(certificate, urls);
         // Wait for the current member list, which may show that an earlier call has made some of the steps.
@@ -69,14 +47,13 @@ internal sealed class ReplacementCall(KvNode node, NodeCalls calls, ServerOption
             // The operator may have stopped the caller during the roll call, to put its data back.
             ended.ThrowIfCancellationRequested();
             successor ??= await AddSuccessorAsync(old, active);
-            await RunAsync(
-                new MembershipRequest
-                {
-                    Kind = MembershipRequestKind.Remove,
-                    Member = old.Id,
-                    Active = active,
-                }
-            );
+            var removal = new MembershipRequest
+            {
+                Kind = MembershipRequestKind.Remove,
+                Member = old.Id,
+                Active = active,
+            };
+            await RunAsync(removal);
             logger.Warn(
                 "removed a member that has lost its data, at its own request",
                 ("name", request.Name),
@@ -87,27 +64,14 @@ internal sealed class ReplacementCall(KvNode node, NodeCalls calls, ServerOption
 
         if (successor is not { } id)
             throw Refusal("no member has these peer URLs");
-        await RunAsync(
-            new MembershipRequest
-            {
-                Kind = MembershipRequestKind.Update,
-                Member = id,
-                PeerUrls = urls,
-            }
-        );
+        var update = new MembershipRequest
+        {
+            Kind = MembershipRequestKind.Update,
+            Member = id,
+            PeerUrls = urls,
+        };
+        await RunAsync(update);
         return default;
-    }
-
-    private static ReplaceRequest Parse(ReadOnlyMemory<byte> body)
-    {
-        try
-        {
-            return ReplaceRequest.Parser.ParseFrom(body.Span);
-        }
-        catch (InvalidProtocolBufferException)
-        {
-            throw new GrpcException(StatusCode.InvalidArgument, "the request is malformed");
-        }
     }
 
     private void Authorize(X509Certificate2? certificate, IReadOnlyList<string> urls)
@@ -131,13 +95,9 @@ internal sealed class ReplacementCall(KvNode node, NodeCalls calls, ServerOption
         if (!status.IsLeader)
             throw Refusal(EtcdErrors.NotLeader.Text);
         // A roll call does not wait for learners, so a learner counts as active if it has answered lately.
-        return
-        [
-            status.Self,
-            .. status
-                .Peers.Where(peer => peer.RecentlyActive && (peer.IsLearner || roll.Answering.Contains(peer.Member)))
-                .Select(static peer => peer.Member),
-        ];
+        var active = status.Peers.Where(static peer => peer.RecentlyActive);
+        var answering = active.Where(peer => peer.IsLearner || roll.Answering.Contains(peer.Member));
+        return [status.Self, .. answering.Select(static peer => peer.Member)];
     }
 
     /// <summary>The successor of a voter becomes a voter when it has caught up. Any other keeps the old role.</summary>

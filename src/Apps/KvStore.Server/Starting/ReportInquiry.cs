@@ -19,30 +19,15 @@ internal sealed class ReportInquiry(KvNode node, HistoryGate gate, NodeCalls cal
 
     public void Handle(PeerNetwork network)
     {
-        network.Handle(
-            PeerCallNames.Report,
-            (_, body, ended) => AnswerAsync(Parse(body), ended),
-            openToStrangers: true
-        );
+        network.Handle(PeerCallNames.Report, (_, body, ended) => AnswerAsync(body, ended), openToStrangers: true);
         // Older releases ask for these two parts of the report.
         network.Handle(PeerCallNames.Members, (_, _, _) => new(ListMembers()), openToStrangers: true);
         network.Handle(PeerCallNames.Serves, (_, _, _) => AnswerServesAsync(), openToStrangers: true);
     }
 
-    private static ReportRequest Parse(ReadOnlyMemory<byte> body)
+    private async ValueTask<ReadOnlyMemory<byte>> AnswerAsync(ReadOnlyMemory<byte> body, CancellationToken ended)
     {
-        try
-        {
-            return ReportRequest.Parser.ParseFrom(body.Span);
-        }
-        catch (InvalidProtocolBufferException)
-        {
-            throw new GrpcException(StatusCode.InvalidArgument, "the request is malformed");
-        }
-    }
-
-    private async ValueTask<ReadOnlyMemory<byte>> AnswerAsync(ReportRequest request, CancellationToken ended)
-    {
+        var request = ReportRequest.Parser.ParseFrom(body.Span);
         if (request.IfServing)
             return (await ReportIfServingAsync()).ToByteArray();
         if (request.AtOnce)
@@ -50,11 +35,10 @@ internal sealed class ReportInquiry(KvNode node, HistoryGate gate, NodeCalls cal
         var isConfirmed = node.Status.IsLeader && await IsConfirmedAsync(ended);
         // While a member replays its log, its member list is an old one, or lacks some of the founding members.
         var committed = node.Status.CommitIndex;
-        using var poll = new PeriodicTimer(_applyPoll);
         while (node.Status.AppliedIndex < committed)
-            await poll.WaitForNextTickAsync(ended);
+            await Task.Delay(_applyPoll, ended);
         var status = node.Status;
-        if (!status.Members.Any(member => member.Id == status.Self))
+        if (status.Find(status.Self) is null)
             throw new GrpcException(StatusCode.Unavailable, "the member is joining or leaving its cluster");
 
         var report = gate.Report(status);
@@ -100,10 +84,8 @@ internal sealed class ReportInquiry(KvNode node, HistoryGate gate, NodeCalls cal
     {
         try
         {
-            var reply = await calls
-                .AskAsync(call: null, NodeRequest.ReadIndex)
-                .AsTask()
-                .WaitAsync(2 * electionTimeout, ended);
+            var read = calls.AskAsync(call: null, NodeRequest.ReadIndex).AsTask();
+            var reply = await read.WaitAsync(2 * electionTimeout, ended);
             return reply.Error is null;
         }
         catch (TimeoutException)

@@ -1,5 +1,7 @@
+using System.Diagnostics;
 using System.Text.Encodings.Web;
 using System.Text.Json;
+using KvStore.Node;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Serilog;
@@ -23,16 +25,14 @@ internal sealed class StartProbes(
     /// </summary>
     private static readonly TimeSpan _longConversion = TimeSpan.FromSeconds(2);
 
+    private static readonly TimeSpan _logInterval = TimeSpan.FromSeconds(30);
+
     private WebApplication? _metrics;
     private volatile RequestDelegate? _member;
-    private volatile string _reason = "";
+    private long _loggedAt;
 
     /// <summary>Why the member is not ready.</summary>
-    public string Reason
-    {
-        get => _reason;
-        set => _reason = value;
-    }
+    public string Reason { get; set; } = "";
 
     /// <summary>Listens on --listen-metrics-urls until this object is disposed.</summary>
     public async Task StartAsync(string reason)
@@ -40,6 +40,18 @@ internal sealed class StartProbes(
         Reason = reason;
         if (options.ListenMetrics.Count > 0)
             _metrics ??= await ListenAsync(options.ListenMetrics, ClientListeners.MetricsUrls, speaksHttp2: true);
+    }
+
+    /// <summary>Tells probes why the member waits. Logs the reason when it changes, and again at intervals.</summary>
+    public async Task ShowWaitAsync(string reason, IReadOnlyList<AskedPeer> peers)
+    {
+        var isLogged = reason == Reason && Stopwatch.GetElapsedTime(_loggedAt) < _logInterval;
+        await StartAsync(reason);
+        if (isLogged)
+            return;
+        _loggedAt = Stopwatch.GetTimestamp();
+        var errors = string.Join("; ", AskedPeer.ErrorsOf(peers));
+        logger.Warn(reason, [("data-dir", options.DataDirectory), ("errors", errors), .. options.RepairAdviceFields]);
     }
 
     /// <summary>
@@ -98,20 +110,15 @@ internal sealed class StartProbes(
     {
         var reason = Reason;
         var escaped = JsonEncodedText.Encode(reason, JavaScriptEncoder.UnsafeRelaxedJsonEscaping);
-        var (code, text) = http.Request.Path.Value switch
+        var isSerializable = http.Request.Query["serializable"] == "true";
+        var (isOK, text) = http.Request.Path.Value switch
         {
-            "/livez" or "/livez/serializable_read" => (StatusCodes.Status200OK, "ok\n"),
-            "/health" when http.Request.Query["serializable"] == "true" => (
-                StatusCodes.Status200OK,
-                """{"health":"true","reason":""}"""
-            ),
-            "/health" => (
-                StatusCodes.Status503ServiceUnavailable,
-                $$"""{"health":"false","reason":"{{escaped}}"}""" + "\n"
-            ),
-            _ => (StatusCodes.Status503ServiceUnavailable, reason + "\n"),
+            "/livez" or "/livez/serializable_read" => (true, "ok\n"),
+            "/health" when isSerializable => (true, """{"health":"true","reason":""}"""),
+            "/health" => (false, $$"""{"health":"false","reason":"{{escaped}}"}""" + "\n"),
+            _ => (false, reason + "\n"),
         };
-        http.Response.StatusCode = code;
+        http.Response.StatusCode = isOK ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
         http.Response.ContentType = "text/plain; charset=utf-8";
         return http.Response.WriteAsync(text);
     }

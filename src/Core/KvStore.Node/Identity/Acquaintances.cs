@@ -65,11 +65,8 @@ public sealed class Acquaintances
         // Clear IsFounded (the directory began empty) if the directory was converted from etcd, even if an older
         // identity file in it has the flag set.
         _own.IsFounded &= opened.MembersOfEtcd.Count == 0;
-        foreach (var member in opened.MembersOfEtcd)
-        {
-            if (member != opened.Self)
-                FindOrAdd(_own, member.Value).HasEtcdDirectory = true;
-        }
+        foreach (var member in opened.MembersOfEtcd.Except([opened.Self]))
+            FindOrAdd(_own, member.Value).HasEtcdDirectory = true;
 
         // An earlier start with --force-new-cluster may have removed the other members, and died before it wrote the
         // identity file.
@@ -99,10 +96,10 @@ public sealed class Acquaintances
     public long Changes { get; private set; }
 
     /// <summary>
-    /// The value of <see cref="Changes"/> when a history ID, a directory ID, a term or its leader was last learned. The
-    /// caller stores such a change at once.
+    /// The value of <see cref="Changes"/> when a history ID, a directory ID, a term or its leader was last learned, or
+    /// a fence was raised. The caller stores such a change at once.
     /// </summary>
-    public long LastNewId { get; private set; }
+    public long LastUrgentChange { get; private set; }
 
     /// <summary>
     /// True if this member began its history alone, with data of an earlier cluster. Its list of removed members then
@@ -191,12 +188,7 @@ public sealed class Acquaintances
         introduction.HasLeader = status.HasLeader;
         introduction.Address = status.Find(status.Self) is { } self ? AskedPeer.AddressOf(self) : "";
         introduction.Lineage.Add(_own.Lineage.Clone());
-        foreach (var known in _own.Others)
-        {
-            if (!IsRemoved(status, known.Member))
-                introduction.Others.Add(known.Clone());
-        }
-
+        introduction.Others.Add(_own.Others.Clone().Where(known => !IsRemoved(status, known.Member)));
         foreach (var member in status.Members)
         {
             if (member.Id != _opened.Self && introduction.Others.Count < 2 * OthersMax)
@@ -235,10 +227,7 @@ public sealed class Acquaintances
     /// </summary>
     public PeerVerdict Meet(MemberId from, Introduction? peer, NodeStatus status)
     {
-        Update(status);
-        var verdict = Judge(from, peer, status);
-        if (peer is not null)
-            FenceIfAtFault(verdict, peer, status);
+        var verdict = JudgeAndFence(from, peer, status);
         if (verdict != PeerVerdict.OtherHistory)
             _foreign.Remove(from);
         else if (IsListed(status, from.Value))
@@ -256,7 +245,7 @@ public sealed class Acquaintances
             "a member learns only from its own history"
         );
         Check.That(
-            NeededFor(from) <= LastNewId && LastNewId <= Changes,
+            NeededFor(from) <= LastUrgentChange && LastUrgentChange <= Changes,
             "a peer waits only for a change that will be stored"
         );
         return verdict;
@@ -376,23 +365,36 @@ public sealed class Acquaintances
     }
 
     /// <summary>
-    /// Judges the introduction with which a peer has refused this member's directory. The peer may stop before it dials
-    /// this member, or be unable to.
+    /// Judges a peer, and fences this member if it is the one at fault. Call this also with the introduction with which
+    /// a peer has refused this member's directory. That peer may stop before it dials this member, or be unable to.
     /// </summary>
-    public void OnDirectoryRefused(MemberId from, Introduction peer, NodeStatus status)
+    public PeerVerdict JudgeAndFence(MemberId from, Introduction? peer, NodeStatus status)
     {
         Update(status);
-        FenceIfAtFault(Judge(from, peer, status), peer, status);
+        var verdict = Judge(from, peer, status);
+        if (verdict == PeerVerdict.OwnDirectoryIsOld && YieldsAsCopy(peer!, status))
+            Raise(NewLogFence(FenceReasons.OlderCopy(_opened.Self, status.NameOf(from)), peer, status));
+        if (verdict == PeerVerdict.Branched && YieldsAsBranch(peer!, status))
+            Raise(NewLogFence(FenceReasons.LogDiffers(_opened.Self, FenceReasons.Branched), peer, status));
+        if (verdict == PeerVerdict.OwnDirectoryIsNew)
+        {
+            var fence = NewLogFence(FenceReasons.OtherDirectory(_opened.Self), peer, status);
+            fence.Kind = MayBeInUse ? fence.Kind : FenceKind.BegunAgain;
+            fence.LogEnd = 0;
+            Raise(fence);
+        }
+
+        return verdict;
     }
 
-    /// <summary>What the peers' answers say about this member's removal. A removed member must stop.</summary>
+    /// <summary>What the log and the peers say about this member's removal. A removed member must stop.</summary>
     /// <remarks>
     /// A peer of an older release also answers "removed" if it has gone on alone. That answer counts only if so many
     /// voters give it that the rest have no majority, so that stopping never ends a cluster that could work.
     /// </remarks>
     public Removal RemovalOf(NodeStatus status)
     {
-        if (_isRemovalConfirmed)
+        if (status.IsRemoved || _isRemovalConfirmed)
             return Removal.Confirmed;
         // While a starting member applies its log, its member list may lack voters that were added later.
         if (status.HasLeader || status.AppliedIndex < status.CommitIndex)
@@ -408,7 +410,7 @@ public sealed class Acquaintances
     /// </summary>
     public bool TryFenceAsRemoved(NodeStatus status)
     {
-        if (!status.IsRemoved && !_isRemovalConfirmed)
+        if (RemovalOf(status) != Removal.Confirmed)
             return false;
         Raise(FenceRules.NewRemoval());
         return true;
@@ -447,16 +449,9 @@ public sealed class Acquaintances
     {
         if (History != 0 || status.History != 0 || !status.IsLeader)
             return false;
-        var allAgree = true;
-        var anyIsOlder = false;
-        foreach (var member in status.Members)
-        {
-            if (member.Id == _opened.Self)
-                continue;
-            var wasHeard = _heard.TryGetValue(member.Id, out var applied);
-            anyIsOlder |= wasHeard && applied is null;
-            allAgree &= applied >= _opened.LogEnd;
-        }
+        var others = status.Members.Select(static member => member.Id).Except([_opened.Self]).ToList();
+        var anyIsOlder = others.Exists(other => _heard.TryGetValue(other, out var applied) && applied is null);
+        var allAgree = others.TrueForAll(other => _heard.GetValueOrDefault(other) >= _opened.LogEnd);
 
         // This process has seen every entry only if the member is a founder and had no leader before this start. A
         // founder is recognized by the entries in its initial log; a joining member's log is empty.
@@ -473,12 +468,8 @@ public sealed class Acquaintances
             RestoredAt = opened.RestoredAt.Value,
             IsFounded = opened.HasFounded,
         };
-        foreach (var member in opened.RestoredMembers)
-        {
-            if (member != opened.Self)
-                own.Others.Add(new Acquaintance { Member = member.Value, IsRestoredToo = true });
-        }
-
+        foreach (var member in opened.RestoredMembers.Except([opened.Self]))
+            FindOrAdd(own, member.Value).IsRestoredToo = true;
         return own;
     }
 
@@ -496,30 +487,13 @@ public sealed class Acquaintances
         };
         // A member without peers stores its terms when it meets the first peer.
         if (_lineage.Record(committed) && _own.Others.Count > 0)
-            CountNewId();
+            CountUrgentChange();
     }
 
-    private void FenceIfAtFault(PeerVerdict verdict, Introduction peer, NodeStatus status)
-    {
-        var self = _opened.Self;
-        if (verdict == PeerVerdict.OwnDirectoryIsNew)
-        {
-            var fence = NewLogFence(FenceReasons.OtherDirectory(self), peer, status);
-            fence.Kind = MayBeInUse ? fence.Kind : FenceKind.BegunAgain;
-            fence.LogEnd = 0;
-            Raise(fence);
-        }
-        else if (verdict == PeerVerdict.OwnDirectoryIsOld && YieldsAsCopy(peer, status))
-        {
-            Raise(NewLogFence(FenceReasons.OlderCopy(self, status.NameOf(new MemberId(peer.Member))), peer, status));
-        }
-        else if (verdict == PeerVerdict.Branched && YieldsAsBranch(peer, status))
-        {
-            Raise(NewLogFence(FenceReasons.LogDiffers(self, FenceReasons.Branched), peer, status));
-        }
-    }
-
-    /// <summary>A peer that is not listed stops no member that works, or that all voters have just accepted.</summary>
+    /// <summary>
+    /// A peer that is not listed stops no member that works, or that all voters have just accepted, unless the peer has
+    /// a leader and its cluster has outgrown this copy.
+    /// </summary>
     private bool YieldsAsCopy(Introduction peer, NodeStatus status) =>
         IsListed(status, peer.Member)
         || (peer.HasLeader && IsOutgrown(peer, status))
@@ -566,7 +540,7 @@ public sealed class Acquaintances
         if (_own.Fence is not null)
             return;
         _own.Fence = fence;
-        Changes++;
+        CountUrgentChange();
     }
 
     /// <summary>
@@ -629,20 +603,18 @@ public sealed class Acquaintances
                 ForgetConflictsWith(peer);
         }
 
-        Learn(
-            new Acquaintance
-            {
-                Member = peer.Member,
-                Directory = peer.Directory,
-                Applied = peer.Applied,
-                Run = peer.Run,
-            },
-            status
-        );
+        var ofPeer = new Acquaintance
+        {
+            Member = peer.Member,
+            Directory = peer.Directory,
+            Applied = peer.Applied,
+            Run = peer.Run,
+        };
+        Learn(ofPeer, status);
         foreach (var other in peer.Others)
             Learn(other, status);
         if (SharesHistory(peer) && _lineage.Learn(peer.Lineage))
-            CountNewId();
+            CountUrgentChange();
     }
 
     /// <summary>
@@ -651,14 +623,11 @@ public sealed class Acquaintances
     /// </summary>
     private void ForgetConflictsWith(Introduction peer)
     {
-        foreach (var known in _own.Others)
+        foreach (var known in _own.Others.Where(other => IsAnother(Find(peer, other.Member), other.Directory)))
         {
-            if (IsAnother(Find(peer, known.Member), known.Directory))
-            {
-                known.Directory = 0;
-                known.Applied = 0;
-                known.Run = 0;
-            }
+            known.Directory = 0;
+            known.Applied = 0;
+            known.Run = 0;
         }
     }
 
@@ -667,14 +636,14 @@ public sealed class Acquaintances
         if (History != 0 || history == 0)
             return;
         _own.History = history;
-        CountNewId();
+        CountUrgentChange();
         _historyChange = Changes;
     }
 
-    private void CountNewId()
+    private void CountUrgentChange()
     {
         Changes++;
-        LastNewId = Changes;
+        LastUrgentChange = Changes;
     }
 
     private void Learn(Acquaintance news, NodeStatus status)
@@ -685,7 +654,7 @@ public sealed class Acquaintances
         if (known.Directory == 0)
         {
             known.Directory = news.Directory;
-            CountNewId();
+            CountUrgentChange();
             _directoryChanges[news.Member] = Changes;
         }
 
@@ -704,16 +673,13 @@ public sealed class Acquaintances
     {
         if (_own.Others.Count < OthersMax || Find(_own, member) is not null)
             return true;
-        foreach (var known in _own.Others)
-        {
-            if (IsRemoved(status, known.Member) || (IsListed(status, member) && !IsListed(status, known.Member)))
-            {
-                _directoryChanges.Remove(known.Member);
-                return _own.Others.Remove(known);
-            }
-        }
-
-        return false;
+        var evicted = _own.Others.FirstOrDefault(known =>
+            IsRemoved(status, known.Member) || (IsListed(status, member) && !IsListed(status, known.Member))
+        );
+        if (evicted is null)
+            return false;
+        _directoryChanges.Remove(evicted.Member);
+        return _own.Others.Remove(evicted);
     }
 
     private ulong LogEnd(NodeStatus status) => LogIndex.Max(_opened.LogEnd, status.AppliedIndex).Value;

@@ -21,7 +21,12 @@ public sealed record AskedPeer(string Name, IReadOnlyList<string> Urls, MemberRe
 
     public bool HasLog => Kind is not (Kind.Silent or Kind.Empty or Kind.Etcd);
 
+    public bool MayHaveData => Kind is Kind.HasData or Kind.OlderRelease;
+
     public static string AddressOf(Member member) => string.Join(',', MemberIdentity.Ordered(member.PeerUrls));
+
+    public static IEnumerable<string> ErrorsOf(IEnumerable<AskedPeer> peers) =>
+        peers.Where(static peer => peer.Error is not null).Select(static peer => $"{peer.Name}: {peer.Error}");
 
     /// <summary>True if the peer knows that the member has had a data directory, or that its ID is used up.</summary>
     public bool KnowsThatItRan(MemberId member) =>

@@ -57,15 +57,11 @@ public sealed class DirectoryFence(IFileSystem files, NodeOptions options)
         var fence = rule(record);
         if (fence is null)
             return null;
+        // The process that stored the same fence may have ended before its last sync.
         if (fence.Equals(record.Fence))
-        {
-            // The process that stored the fence may have ended before its last sync.
             file.SyncName();
-            return fence;
-        }
-
-        record.Fence = fence;
-        file.Write(record);
+        else
+            file.Write(new Introduction(record) { Fence = fence });
         return fence;
     }
 }

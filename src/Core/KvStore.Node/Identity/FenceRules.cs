@@ -24,10 +24,10 @@ public static class FenceRules
     {
         var peers = start.Peers;
         var earlier = stored is not null && Concerns(stored, plan) ? stored : new Fence();
-        Fence Raise(FenceKind kind, string reason, ulong member, IEnumerable<AskedPeer> witnesses) =>
+        Fence Raise(string reason, ulong member, IEnumerable<AskedPeer> witnesses) =>
             new()
             {
-                Kind = kind,
+                Kind = FenceKind.DataIsGone,
                 Reason = reason,
                 Member = member,
                 Cluster = start.Founding?.Cluster.Value ?? 0,
@@ -36,21 +36,11 @@ public static class FenceRules
 
         // Any member may hold writes that this ID has acknowledged (C8), so all are witnesses.
         if (peers.Any(peer => peer.KnowsThatItRan(plan.Self)))
-            return Raise(
-                FenceKind.DataIsGone,
-                FenceReasons.DataIsGone(plan.Self, start.DataDirectory),
-                plan.Self.Value,
-                peers
-            );
+            return Raise(FenceReasons.DataIsGone(plan.Self, start.DataDirectory), plan.Self.Value, peers);
 
         var etcd = peers.Where(static peer => peer.Kind == Kind.Etcd).ToList();
         if (etcd.Count > 0)
-            return Raise(
-                FenceKind.DataIsGone,
-                FenceReasons.EtcdRuns(etcd[0], start.DataDirectory),
-                earlier.Member,
-                etcd
-            );
+            return Raise(FenceReasons.EtcdRuns(etcd[0], start.DataDirectory), earlier.Member, etcd);
 
         // A stranger at one address does not keep a member that has never run from a cluster that exists already.
         var withData = peers.Where(HasData).ToList();
@@ -58,12 +48,11 @@ public static class FenceRules
         if (clusterExists && earlier.Member == 0)
             return null;
         if (!clusterExists && withData.Count > 0)
-            return Raise(
-                FenceKind.OtherCluster,
-                FenceReasons.OtherCluster(withData[0], plan.Cluster),
-                earlier.Member,
-                withData
-            );
+        {
+            var fence = Raise(FenceReasons.OtherCluster(withData[0], plan.Cluster), earlier.Member, withData);
+            fence.Kind = FenceKind.OtherCluster;
+            return fence;
+        }
 
         var answering = peers.Where(static peer => peer.Kind != Kind.Silent).Select(static peer => peer.Address);
         return earlier.Witnesses.Except(answering).Any() ? earlier : null;
@@ -90,7 +79,7 @@ public static class FenceRules
     {
         if (status.HasReplayed)
             return true;
-        return OwnerOf(status) is { } owner && (flags.IsAt(owner) || HasOnlyMoved(status, flags));
+        return status.Find(status.Self) is { } owner && (flags.IsAt(owner) || HasOnlyMoved(status, flags));
     }
 
     /// <summary>
@@ -98,26 +87,18 @@ public static class FenceRules
     /// As in etcd, a new name alone is no reason, and the only member of a cluster may change name and address.
     /// </summary>
     public static bool MayBeForeign(NodeStatus status, OwnFlags flags) =>
-        status.Members.Count > 1 && OwnerOf(status) is { } owner && !flags.IsAt(owner);
+        status.Members.Count > 1 && status.Find(status.Self) is { } owner && !flags.IsAt(owner);
 
     /// <summary>True if the process has the name of the directory's member, and its flags describe no member.</summary>
     public static bool HasOnlyMoved(NodeStatus status, OwnFlags flags) =>
-        OwnerOf(status)?.Name == flags.Name && !status.Members.Any(flags.Describes);
+        status.Find(status.Self)?.Name == flags.Name && !status.Members.Any(flags.Describes);
 
     /// <summary>Tells a swapped or cloned directory from a member that was renamed and moved on purpose.</summary>
     public static Fence? OfOwner(NodeStatus status, OwnFlags flags, IReadOnlyList<AskedPeer> peers, Fence? stored)
     {
         if (!MayBeForeign(status, flags))
             return null;
-        Fence Raise(string reason) =>
-            new()
-            {
-                Kind = FenceKind.OtherOwner,
-                Reason = reason,
-                Name = flags.Name,
-            };
-
-        var owner = OwnerOf(status)!;
+        var owner = status.Find(status.Self)!;
         var ofCluster = peers.Where(peer => peer.HasLog && peer.Report.Cluster == status.Cluster.Value).ToList();
         // The cluster may have given the address to this member while it was down.
         var newest = ofCluster.MaxBy(static peer => peer.Report.Applied)?.Report;
@@ -125,10 +106,12 @@ public static class FenceRules
             newest?.Applied > status.AppliedIndex.Value ? [.. newest.Members.Select(Member.Of)] : status.Members;
         if (members.Any(member => member.Id == owner.Id && flags.IsAt(member)))
             return null;
+
+        var fence = new Fence { Kind = FenceKind.OtherOwner, Name = flags.Name };
         if (members.FirstOrDefault(flags.Describes) is { } described)
-            return Raise(FenceReasons.Swapped(owner, described.Id, flags.Name));
+            return new Fence(fence) { Reason = FenceReasons.Swapped(owner, described.Id, flags.Name) };
         if (ofCluster.Find(peer => peer.Report.Member == owner.Id.Value) is { } original)
-            return Raise(FenceReasons.Cloned(owner, original));
+            return new Fence(fence) { Reason = FenceReasons.Cloned(owner, original) };
         return stored?.Name == flags.Name ? stored : null;
     }
 
@@ -158,8 +141,6 @@ public static class FenceRules
     /// <summary>An older release shows that its cluster has had a leader only by published client URLs.</summary>
     private static bool HasData(AskedPeer peer) =>
         peer.Kind == Kind.HasData || peer.Report.Members.Any(static member => member.ClientUrls.Count > 0);
-
-    private static Member? OwnerOf(NodeStatus status) => status.Find(status.Self);
 }
 
 /// <summary>Who a process is according to --name and --initial-advertise-peer-urls.</summary>

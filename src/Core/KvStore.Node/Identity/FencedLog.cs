@@ -5,7 +5,6 @@ using KvStore.Protocol.Snapshots;
 using KvStore.Protocol.Starts;
 using KvStore.StateMachine;
 using static KvStore.Node.StartDecision;
-using Kind = KvStore.Protocol.Starts.MemberReport.Types.Kind;
 
 namespace KvStore.Node;
 
@@ -41,7 +40,7 @@ public sealed class FencedLog(Fence fence, Acquaintances known, NodeStatus statu
         var reports = agreeing.Select(static peer => peer.Report).Append(Report).ToList();
         var members = reports.MaxBy(static report => report.Applied)!.Members;
         var reason = FenceReasons.Describe(fence, directory);
-        if (status.Quarantine is not null || others.Except(agreeing).Any(peer => MayObject(peer.Report, members)))
+        if (status.Quarantine is not null || others.Except(agreeing).Any(peer => MayObject(peer, members)))
             return HasWaitedInVain(now) ? new Refuse(reason) : new Wait(reason);
 
         var missing = MissingWitnesses(members, agreeing);
@@ -65,9 +64,12 @@ public sealed class FencedLog(Fence fence, Acquaintances known, NodeStatus statu
     }
 
     /// <summary>A peer that is not listed counts only while its own cluster may have a leader.</summary>
-    private static bool MayObject(MemberReport peer, IList<MemberRecord> members) =>
-        peer.Kind is Kind.HasData or Kind.OlderRelease
-        && (peer.Identity is null or { HasLeader: true } || members.Any(member => member.Id == peer.Member));
+    private static bool MayObject(AskedPeer peer, IList<MemberRecord> members) =>
+        peer.MayHaveData
+        && (
+            peer.Report.Identity is null or { HasLeader: true }
+            || members.Any(member => member.Id == peer.Report.Member)
+        );
 
     private List<string> MissingWitnesses(IList<MemberRecord> members, List<AskedPeer> agreeing)
     {

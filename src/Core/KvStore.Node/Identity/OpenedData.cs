@@ -1,3 +1,4 @@
+using System.Linq;
 using KvStore.Primitives;
 using KvStore.Protocol.Identities;
 
@@ -20,8 +21,7 @@ public sealed record OpenedData
     public bool HasHadLeader { get; init; }
 
     /// <summary>
-    /// True if this start begins a new cluster history with only this member, by founding, restoring or
-    /// --force-new-cluster.
+    /// True if this start begins a new cluster history with only this member, by founding or restoring.
     /// </summary>
     public bool BeginsAlone { get; init; }
 
@@ -65,9 +65,7 @@ public sealed record OpenedData
         var cluster = restored.Applier.Cluster;
         // Only a restore writes the cluster's ID into a store.
         var isRestored = !hasHadLeader && cluster.Id != default;
-        var members = new List<MemberId>();
-        foreach (var member in isRestored ? cluster.Members.Members : [])
-            members.Add(member.Id);
+        List<MemberId> members = isRestored ? [.. cluster.Members.Members.Select(static member => member.Id)] : [];
         return new OpenedData
         {
             Self = restored.Identity.Member,
@@ -75,10 +73,7 @@ public sealed record OpenedData
             IsNew = restored.IsNew,
             HasFounded = restored.IsNew && plan.IsFounder && !isRestored,
             HasHadLeader = hasHadLeader,
-            BeginsAlone =
-                restored.WasForced
-                || members.Count == 1
-                || (restored.IsNew && plan is { IsFounder: true, Members.Count: 1 }),
+            BeginsAlone = members.Count == 1 || (restored.IsNew && plan is { IsFounder: true, Members.Count: 1 }),
             WasForced = restored.WasForced,
             RemovedIfForced =
                 options.ForcesNewCluster && cluster.History == 0 ? (uint)cluster.Members.Removed.Count : 0,

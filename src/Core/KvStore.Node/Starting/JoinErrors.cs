@@ -9,7 +9,7 @@ internal static class JoinErrors
     public static string NoAnswer(IReadOnlyList<AskedPeer> peers) =>
         "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs "
         + string.Join(',', peers.Select(static peer => peer.Address))
-        + string.Concat(from peer in peers where peer.Error is not null select $"; {peer.Name}: {peer.Error}");
+        + string.Concat(AskedPeer.ErrorsOf(peers).Select(static error => $"; {error}"));
 
     public static string CountDiffers(int members, int given) =>
         $"error validating peerURLs: member count is unequal: the cluster has {members} members, --initial-cluster lists {given}; run `kvctl member add` first and copy the settings it prints";

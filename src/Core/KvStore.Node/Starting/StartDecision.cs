@@ -16,7 +16,7 @@ public abstract record StartDecision
     /// <summary>Asks the leader to replace the old member, which is none if it was removed already.</summary>
     public sealed record Replace(AskedPeer Leader, MemberId Old) : StartDecision;
 
-    /// <summary>Asks DNS which entry of --initial-cluster is the member's, and decides again.</summary>
+    /// <summary>Asks DNS which entry of --initial-cluster is the member's, and asks the peers again.</summary>
     public sealed record Resolve(Member Member) : StartDecision;
 
     /// <summary>Ends the process.</summary>

@@ -148,17 +148,12 @@ public static class StartRules
     private static string? FoundingObstacle(StartFacts facts)
     {
         var peers = facts.Peers;
-        if (
-            facts.Founding is not { } founding
-            || peers.Any(static peer => peer.Kind is Kind.HasData or Kind.OlderRelease)
-        )
+        if (facts.Founding is not { } founding || peers.Any(static peer => peer.MayHaveData))
             return "";
         if (facts.HasSeenData || peers.Any(static peer => peer.Report.HasSeenData))
             return WaitReasons.DataWasSeen;
-        if (
-            !facts.AllowsFounding
-            || peers.Any(static peer => peer.Report is { Kind: Kind.Empty, AllowsFounding: false })
-        )
+        var anyPeerForbids = peers.Any(static peer => peer.Report is { Kind: Kind.Empty, AllowsFounding: false });
+        if (!facts.AllowsFounding || anyPeerForbids)
             return WaitReasons.FoundingIsNotAllowed;
         if (peers.Any(static peer => peer.Kind == Kind.Silent))
             return WaitReasons.FoundingNeedsAll;
