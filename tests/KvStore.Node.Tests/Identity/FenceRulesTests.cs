@@ -90,14 +90,15 @@ public sealed class FenceRulesTests
     }
 
     [Theory]
-    [InlineData("m1", true)]
-    [InlineData("m2", false)]
-    public void Replay_ThatHasListedOnlyTheOwner_IsAwaitedUnlessTheFlagsFit(string name, bool isKnown)
+    [InlineData("m1", "m1", true)]
+    [InlineData("m2", "m2", false)]
+    [InlineData("m1", "m4", false)]
+    public void Replay_ThatHasListedOnlyTheOwner_IsAwaitedUnlessTheFlagsFit(string name, string host, bool isKnown)
     {
         var owner = _founding.Members.Single(static member => member.Name == "m1");
         var replaying = Status with { Members = [owner], CommitIndex = new LogIndex(9) };
 
-        FenceRules.KnowsOwner(replaying, new OwnFlags(name, UrlsOf(name))).Should().Be(isKnown);
+        FenceRules.KnowsOwner(replaying, new OwnFlags(name, UrlsOf(host))).Should().Be(isKnown);
     }
 
     [Fact]

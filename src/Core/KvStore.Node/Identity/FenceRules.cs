@@ -79,7 +79,9 @@ public static class FenceRules
     {
         if (status.HasReplayed)
             return true;
-        return status.Find(status.Self) is { } owner && (flags.IsAt(owner) || HasOnlyMoved(status, flags));
+        // A replay that has listed only the owner so far would let a clone pass as the only member.
+        var hasMoved = status.Members.Count > 1 && HasOnlyMoved(status, flags);
+        return status.Find(status.Self) is { } owner && (flags.IsAt(owner) || hasMoved);
     }
 
     /// <summary>
