@@ -46,9 +46,9 @@ internal static class Bootstrap
         if (node.Opened.IsNew)
             return;
         var flags = new OwnFlags(options.Name, options.AdvertisePeer);
-        while (!FenceRules.KnowsOwner(node.Status, flags))
-            await Task.Delay(ReplayPoll, stop);
         var status = node.Status;
+        for (; !FenceRules.KnowsOwner(status, flags); status = node.Status)
+            await Task.Delay(ReplayPoll, stop);
         if (!FenceRules.MayBeForeign(status, flags))
             return;
         var survey = new PeerSurvey(options);

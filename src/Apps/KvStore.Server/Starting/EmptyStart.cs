@@ -144,7 +144,7 @@ internal sealed class EmptyStart
             if (hasLog())
                 throw new StartException($"data has appeared in {Options.DataDirectory}; start the member again");
             _facts = FactsWith(peers, isOverdue);
-            switch (_directory.Decide(_facts))
+            switch (await DecideAsync(stop))
             {
                 case Start start:
                     return start.Plan;
@@ -152,9 +152,6 @@ internal sealed class EmptyStart
                     throw new StartException(refusal.Reason);
                 case Refuse refusal:
                     throw new FencedException(refusal.Reason, refusal.IsRemoved);
-                case Resolve { Member: var member }:
-                    _facts.Resolved[member.Id] = await NameOfAsync(member.PeerUrls, stop);
-                    break;
                 case Replace replace:
                     await ReplaceAsync(replace, stop);
                     break;
@@ -165,6 +162,18 @@ internal sealed class EmptyStart
                     await WaitAsync(wait, stop);
                     break;
             }
+        }
+    }
+
+    /// <summary>Resolves host names as the rules ask for them. The peers' answers stay, because DNS may be slow.</summary>
+    private async Task<StartDecision> DecideAsync(CancellationToken stop)
+    {
+        while (true)
+        {
+            var decision = _directory.Decide(_facts);
+            if (decision is not Resolve { Member: var member })
+                return decision;
+            _facts.Resolved[member.Id] = await NameOfAsync(member.PeerUrls, stop);
         }
     }
 

@@ -153,7 +153,16 @@ internal sealed class PeerSurvey(ServerOptions options)
             Kind = Kind.OlderRelease,
             Cluster = list.Header.ClusterId,
             Member = list.Header.MemberId,
-            // MemberRecord has the fields of etcd's Member under the same numbers.
-            Members = { list.Members.Select(static member => MemberRecord.Parser.ParseFrom(member.ToByteArray())) },
+            Members = { list.Members.Select(RecordOf) },
+        };
+
+    private static MemberRecord RecordOf(Member member) =>
+        new()
+        {
+            Id = member.ID,
+            Name = member.Name,
+            PeerUrls = { member.PeerURLs },
+            ClientUrls = { member.ClientURLs },
+            IsLearner = member.IsLearner,
         };
 }

@@ -31,7 +31,7 @@ internal sealed class StartProbes(
     private volatile RequestDelegate? _member;
     private long _loggedAt;
 
-    /// <summary>Why the member is not ready.</summary>
+    /// <summary>Why the member is not ready. The start sets it, and the threads of probes read it.</summary>
     public string Reason { get; set; } = "";
 
     /// <summary>Listens on --listen-metrics-urls until this object is disposed.</summary>

@@ -21,6 +21,7 @@ public sealed record AskedPeer(string Name, IReadOnlyList<string> Urls, MemberRe
 
     public bool HasLog => Kind is not (Kind.Silent or Kind.Empty or Kind.Etcd);
 
+    /// <summary>Unlike <see cref="HasLog"/>, this is false for a log with only its founding entries.</summary>
     public bool MayHaveData => Kind is Kind.HasData or Kind.OlderRelease;
 
     public static string AddressOf(Member member) => string.Join(',', MemberIdentity.Ordered(member.PeerUrls));

@@ -57,7 +57,7 @@ public sealed class DirectoryFence(IFileSystem files, NodeOptions options)
         var fence = rule(record);
         if (fence is null)
             return null;
-        // The process that stored the same fence may have ended before its last sync.
+        // An unchanged fence is synced, because the process that stored it may have ended before its last sync.
         if (fence.Equals(record.Fence))
             file.SyncName();
         else

@@ -73,7 +73,7 @@ public static class FenceRules
 
     /// <summary>
     /// True if enough of the log is replayed for <see cref="MayBeForeign"/>. A member that its store already describes
-    /// does not wait, because the cluster may need its vote.
+    /// does not wait, because the cluster may need its vote. A member that has moved and is listed alone does wait.
     /// </summary>
     public static bool KnowsOwner(NodeStatus status, OwnFlags flags)
     {
@@ -100,6 +100,14 @@ public static class FenceRules
     {
         if (!MayBeForeign(status, flags))
             return null;
+        Fence Raise(string reason) =>
+            new()
+            {
+                Kind = FenceKind.OtherOwner,
+                Reason = reason,
+                Name = flags.Name,
+            };
+
         var owner = status.Find(status.Self)!;
         var ofCluster = peers.Where(peer => peer.HasLog && peer.Report.Cluster == status.Cluster.Value).ToList();
         // The cluster may have given the address to this member while it was down.
@@ -108,12 +116,10 @@ public static class FenceRules
             newest?.Applied > status.AppliedIndex.Value ? [.. newest.Members.Select(Member.Of)] : status.Members;
         if (members.Any(member => member.Id == owner.Id && flags.IsAt(member)))
             return null;
-
-        var fence = new Fence { Kind = FenceKind.OtherOwner, Name = flags.Name };
         if (members.FirstOrDefault(flags.Describes) is { } described)
-            return new Fence(fence) { Reason = FenceReasons.Swapped(owner, described.Id, flags.Name) };
+            return Raise(FenceReasons.Swapped(owner, described.Id, flags.Name));
         if (ofCluster.Find(peer => peer.Report.Member == owner.Id.Value) is { } original)
-            return new Fence(fence) { Reason = FenceReasons.Cloned(owner, original) };
+            return Raise(FenceReasons.Cloned(owner, original));
         return stored?.Name == flags.Name ? stored : null;
     }
 

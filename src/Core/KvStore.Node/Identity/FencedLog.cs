@@ -64,12 +64,12 @@ public sealed class FencedLog(Fence fence, Acquaintances known, NodeStatus statu
     }
 
     /// <summary>A peer that is not listed counts only while its own cluster may have a leader.</summary>
-    private static bool MayObject(AskedPeer peer, IList<MemberRecord> members) =>
-        peer.MayHaveData
-        && (
-            peer.Report.Identity is null or { HasLeader: true }
-            || members.Any(member => member.Id == peer.Report.Member)
-        );
+    private static bool MayObject(AskedPeer peer, IList<MemberRecord> members)
+    {
+        var mayHaveLeader = peer.Report.Identity is null or { HasLeader: true };
+        var isListed = members.Any(member => member.Id == peer.Report.Member);
+        return peer.MayHaveData && (isListed || mayHaveLeader);
+    }
 
     private List<string> MissingWitnesses(IList<MemberRecord> members, List<AskedPeer> agreeing)
     {
