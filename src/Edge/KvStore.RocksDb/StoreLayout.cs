@@ -1,6 +1,6 @@
 namespace KvStore.RocksDb;
 
-/// <summary>How a store keeps its tables in RocksDB. A store never changes its layout; a copy may have another.</summary>
+/// <summary>How a store keeps its tables in RocksDB. Only a copy of a store can have another layout.</summary>
 public enum StoreLayout
 {
     /// <summary>All tables share one column family (ADR 0002). Every release reads this layout.</summary>

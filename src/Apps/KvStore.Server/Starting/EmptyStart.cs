@@ -165,7 +165,7 @@ internal sealed class EmptyStart
         }
     }
 
-    /// <summary>Resolves host names as the rules ask for them. The peers' answers stay, because DNS may be slow.</summary>
+    /// <summary>Resolves the names that the rules need. The peers' answers stay, because DNS may be slow.</summary>
     private async Task<StartDecision> DecideAsync(CancellationToken stop)
     {
         while (true)

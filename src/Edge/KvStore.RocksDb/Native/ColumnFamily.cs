@@ -4,7 +4,7 @@ using KvStore.Platform;
 
 namespace KvStore.RocksDb;
 
-/// <summary>rocksdb_column_family_handle_t. Its database owns it, and stays open during each call. Any thread.</summary>
+/// <summary>rocksdb_column_family_handle_t. Its database owns it, and outlives each call. Any thread.</summary>
 internal sealed unsafe class ColumnFamily(DatabaseHandle database, nint pointer, string familyName)
 {
     public DatabaseHandle Database => database;
@@ -160,7 +160,7 @@ internal sealed unsafe class ColumnFamily(DatabaseHandle database, nint pointer,
         return files;
     }
 
-    /// <summary>The size on disk of the block that ends with this key, or zero. Reads only the files' indexes.</summary>
+    /// <summary>The size on disk of the block that ends with this key, or zero. Reads only indexes.</summary>
     public long BytesChargedTo(ReadOnlySpan<byte> key)
     {
         // The range ends at the key's successor: the same bytes, and a zero.

@@ -20,7 +20,7 @@ internal sealed record CleaningRules(long FileBytes, long RunBytesMax, int MarkW
     /// <summary>A quiet member flushes twice a minute, so it joins files every eight minutes.</summary>
     private const int JoinedFilesMin = 16;
 
-    /// <summary>A joined file is this many times larger than each part, so a value is joined only a few times.</summary>
+    /// <summary>A joined file is this many times larger than each part, so a value is joined seldom.</summary>
     private const int JoinGrowthMin = 4;
 
     /// <summary>Returns the runs that are due, the emptiest first.</summary>

@@ -3,8 +3,8 @@ namespace KvStore.RocksDb;
 /// <summary>Estimates how much of each file of values is dead, without reading values. One thread at a time.</summary>
 /// <remarks>
 /// A file's index charges each compressed block to the block's last key. A large value always ends its block, and a
-/// small one does so with a chance that matches its size. So the sum over the dead keys follows their bytes, which their
-/// number would not do. At worst, a live value hides the dead ones in its own block. Each mark is looked up once.
+/// small one does so with a chance that matches its size. So the sum over the dead keys follows their bytes, which
+/// their number would not do. At worst, a live value hides the dead ones in its own block.
 /// </remarks>
 internal sealed class ValueFiles(ColumnFamily values)
 {
