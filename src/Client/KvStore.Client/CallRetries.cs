@@ -28,8 +28,8 @@ internal sealed class CallRetries(
     private const int TokensMax = 5;
 
     /// <summary>
-    /// How often one call follows its only endpoint to another member. Limited, because a proxy may pass the search's
-    /// probe and still refuse the call.
+    /// How many times one call may move to another member behind its only endpoint. A limit is needed because a proxy
+    /// may pass the search's probe and still refuse the call.
     /// </summary>
     private const int MovesMax = 3;
 

@@ -18,7 +18,7 @@ internal sealed class ClientListener : IAsyncDisposable
 
     public ClientListener(EtcdServices services, ReservedPorts ports)
     {
-        // This member has no memory budget, so it limits streams as little as etcd does.
+        // This member has no memory budget, so, like etcd, it does not limit streams.
         var limits = new GrpcKestrelOptions { StreamsPerConnectionMax = int.MaxValue };
         var builder = WebApplication.CreateEmptyBuilder(
             new WebApplicationOptions { ContentRootPath = AppContext.BaseDirectory }

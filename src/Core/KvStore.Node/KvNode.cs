@@ -274,7 +274,7 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
     /// <summary>False for a copy, a snapshot that is still received, and a replaced store. Any thread.</summary>
     public bool IsOwnStore(string directory) => directory == _catalog.Current;
 
-    /// <summary>Has all of the member's store read in the background, to find any damage. Any thread.</summary>
+    /// <summary>Asks the Background lane to read the member's whole store, to find any damage. Any thread.</summary>
     public void CheckStore() => _storeCheck.Request();
 
     public bool TryPost(in WatchMessage message) => _watchLane.TryPost(message);

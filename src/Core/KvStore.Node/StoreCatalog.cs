@@ -57,7 +57,9 @@ internal sealed class StoreCatalog
     /// </summary>
     public (LogIndex Index, Term Term)? LogBegins { get; private set; }
 
-    /// <summary>Hears of each store that could not be removed. If null, as in offline tools, that throws.</summary>
+    /// <summary>
+    /// Gets an event for each store that could not be removed. If null, as in offline tools, a failed removal throws.
+    /// </summary>
     public ITraceSink? Trace { get; set; }
 
     /// <summary>Reads the catalog, or creates one.</summary>

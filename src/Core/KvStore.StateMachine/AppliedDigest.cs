@@ -41,8 +41,9 @@ internal sealed class AppliedDigest
     }
 
     /// <summary>
-    /// The digest at the last entry and at ever rounder indexes before it, such as 32, 40, 44 and 45, in ascending
-    /// order. So members that are at different entries still have a recent point in common. Empty without a digest.
+    /// The digest at the last entry, and at earlier indexes that are multiples of growing powers of two, in ascending
+    /// order: for example at 32, 40, 44 and 45. So members that are at different entries still have a recent point in
+    /// common. Empty without a digest.
     /// </summary>
     public ImmutableArray<DigestPoint> Points => [.. _points];
 

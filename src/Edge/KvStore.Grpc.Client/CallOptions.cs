@@ -24,7 +24,8 @@ public sealed record CallOptions
     public Action<EndpointName>? OnSending { get; init; }
 
     /// <summary>
-    /// A unary call fails instead of receiving a larger answer. Use few values, because each is cached for good.
+    /// A unary call fails if its answer exceeds this size. Use few distinct sizes, because each endpoint keeps a call
+    /// invoker for each size.
     /// </summary>
     internal int? AnswerBytesMax { get; init; }
 }

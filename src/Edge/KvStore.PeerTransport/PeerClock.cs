@@ -19,8 +19,8 @@ internal static class PeerClock
     }
 
     /// <summary>
-    /// How far the two clocks are apart at least; null if that is little or unknown. The peer has read its clock at
-    /// some moment between the two given times, so a slow answer is never taken for drift.
+    /// A lower bound on the difference between the two clocks; null if it is small or unknown. The peer has read its
+    /// clock at some moment between the two given times, so a slow answer is never taken for drift.
     /// </summary>
     public static TimeSpan? HighDrift(ReadOnlySpan<byte> answer, DateTimeOffset sent, DateTimeOffset received)
     {

@@ -173,8 +173,8 @@ internal sealed class PeerLink : IAsyncDisposable
     }
 
     /// <summary>
-    /// True unless the peer has answered or may only be slow. This includes the errors of an HTTP proxy that passes the
-    /// upgraded streams on, but not gRPC.
+    /// Whether a call has failed to reach the peer, also behind an HTTP proxy that forwards upgraded streams but not
+    /// gRPC. False if the peer has answered, or may only be slow.
     /// </summary>
     private static bool MissesPeer(GrpcException? failure) =>
         failure switch

@@ -19,8 +19,8 @@ internal static class BacklogLimit
     private const double MemoryTablesSlowing = 3;
 
     /// <summary>
-    /// In a small memory budget, RocksDB slows writes after fewer overdue tables than this. Those gather during any
-    /// merge, which is short there, so they must not bring the lowest limit.
+    /// The least number of overdue tables at which the lowest limit applies. In a small memory budget, RocksDB slows
+    /// writes after fewer tables. But that many gather during any merge there, and such a merge is short.
     /// </summary>
     private const int MergeMarginMin = 8;
 

@@ -9,7 +9,10 @@ namespace KvStore.RocksDb;
 /// <param name="BufferBytesMax">The limit for one memory table of each family together.</param>
 internal sealed record FamilySizes(StoreLayout Layout, TableSizes Tables, WaitingTables Waiting, long BufferBytesMax)
 {
-    /// <summary>A put of 256 bytes adds about three times as much to the values as to the other tables.</summary>
+    /// <summary>
+    /// The values' share of the memory for new writes. A put of 256 bytes adds about three times as much to the values
+    /// as to the other tables.
+    /// </summary>
     private const double ValuesShare = 0.75;
 
     public long TablesBufferBytes => BufferBytes(1 - ValuesShare);

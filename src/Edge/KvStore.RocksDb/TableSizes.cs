@@ -15,8 +15,9 @@ internal readonly record struct TableSizes(long WriteBufferBytes, long TableFile
     private const int StoreShare = 8;
 
     /// <summary>
-    /// A merge rewrites each file that it touches at all, so files should be small (ADR 0079). But they should stay
-    /// open. So the store is cut into the allowed open files divided by this; rounding can double that number.
+    /// The store is cut into as many files as the limit of open files divided by this; rounding can double that number.
+    /// Files should be small, because a merge rewrites each file that it touches (ADR 0079), but few enough to stay
+    /// open.
     /// </summary>
     private const int OpenFilesShare = 4;
 

@@ -3,7 +3,10 @@ using KvStore.Grpc.Client;
 
 namespace KvStore.Ctl;
 
-/// <summary>Decides how long a command of many calls waits at a busy member or a rate limit. Thread-safe.</summary>
+/// <summary>
+/// Decides how long a command that makes many calls retries after a busy member or a rate limit has refused a call.
+/// Thread-safe.
+/// </summary>
 internal sealed class BusyWait(Invocation call)
 {
     /// <summary>The default of `--command-timeout`. A user who waits longer is told why, once.</summary>

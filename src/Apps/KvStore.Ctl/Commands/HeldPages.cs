@@ -14,19 +14,27 @@ namespace KvStore.Ctl;
 /// </summary>
 internal sealed class HeldPages(Invocation command) : IDisposable
 {
-    /// <summary>How often a range is read in pages.</summary>
+    /// <summary>The most attempts to read a range in pages. A compaction ends an attempt.</summary>
     private const int AttemptsMax = 3;
 
-    /// <summary>etcdctl cannot receive more. The rest of a larger range is handed out as it arrives.</summary>
+    /// <summary>
+    /// The most bytes that are read ahead, which is the largest answer that etcdctl accepts. The rest of a larger range
+    /// is handed out as it arrives.
+    /// </summary>
     private const long BytesMax = int.MaxValue;
 
     /// <summary>A <see cref="FileStream"/> does not buffer a write of this size.</summary>
     private const int WriteBytesMin = 8 << 10;
 
-    /// <summary>The objects of a parsed pair, rounded up. For small pairs, they far exceed the encoded size.</summary>
+    /// <summary>
+    /// The memory of a parsed pair's objects, rounded up. For a small pair, it far exceeds the encoded size.
+    /// </summary>
     private const long PairOverheadBytes = 256;
 
-    /// <summary>Three times etcdctl's default timeout. It limits how long `get | head` takes.</summary>
+    /// <summary>
+    /// How long pages are read ahead without --command-timeout: three times etcdctl's default timeout. It limits how
+    /// long `get | head` takes.
+    /// </summary>
     private static readonly TimeSpan _usualTimeMax = TimeSpan.FromSeconds(15);
 
     private readonly Queue<RangeResponse> _inMemory = [];
@@ -87,7 +95,7 @@ internal sealed class HeldPages(Invocation command) : IDisposable
         var started = Stopwatch.GetTimestamp();
         while (await pages.MoveNextAsync())
         {
-            // Only the first page fails at a busy member, as a command of one call does.
+            // A busy member may fail the first page, as it would fail etcdctl's only call. Later pages are retried.
             command.WaitAtBusyMembers();
             Add(pages.Current);
             if (_unwritten is not null || _bytes > BytesMax || Stopwatch.GetElapsedTime(started) > timeMax)

@@ -44,7 +44,8 @@ internal sealed class FormerMembers(Invocation call, ClusterId cluster, MemberSe
         var reasons = await Task.WhenAll(questions);
         if (reasons.Contains(null))
             return new FormerMember(member, WhyNotServing: null, report);
-        // A failure of TLS at one URL leaves no doubt if the member has answered at another.
+        // Prefer to report a TLS failure, which may hide a serving member, unless the member has answered at another
+        // URL.
         var wasReached = report is not null || reasons.Contains(Reason.NoLeader);
         var telling = Array.Find(reasons, reason => reason!.IsTlsFailure != wasReached);
         return new FormerMember(member, telling ?? reasons.FirstOrDefault() ?? new Reason("it has no URL"), report);

@@ -104,7 +104,9 @@ internal sealed class RestoreTarget
         );
     }
 
-    /// <summary>The fence of a refused start is no data. The restored member deletes it.</summary>
+    /// <summary>
+    /// A directory with only the fence of a refused start counts as empty. The restored member deletes that file.
+    /// </summary>
     private static bool IsEmptyDirectory(string path)
     {
         try

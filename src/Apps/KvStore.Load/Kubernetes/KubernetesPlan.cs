@@ -16,8 +16,8 @@ public sealed record KubernetesPlan
     public required string Prefix { get; init; }
 
     /// <summary>
-    /// The connections for calls of no resource, such as compactions, each to one member. The three simulated API
-    /// servers start on the first three.
+    /// The connections for calls that belong to no resource, such as compactions. Each leads to one member. The three
+    /// simulated API servers start on the first three connections.
     /// </summary>
     public required IReadOnlyList<GrpcChannel> Channels { get; init; }
 

@@ -163,7 +163,10 @@ internal sealed class HistoryGate : IPeerGate
         return answer;
     }
 
-    /// <summary>Stores the removal. False if only older releases report it, which may have gone on alone.</summary>
+    /// <summary>
+    /// Stores this member's removal as a fence. False if only peers of older releases report the removal, because such
+    /// a peer also says "removed" after it was forced into a new cluster.
+    /// </summary>
     public async Task<bool> TryFenceAsRemovedAsync()
     {
         long changes;

@@ -25,7 +25,7 @@ internal sealed class MemberExit(ServerParts parts, RunningMember member, TaskCo
 
     public void OnTick(Instant now)
     {
-        // A removal is stored as a fence, too, which must not cut the grace period short.
+        // A removal is also stored as a fence. Ignore the fence then, so that the removed member gets its grace period.
         if (_removedAt is null && member.Gate.Fence is { } fence)
             ending.TrySetException(new FencedException(fence, parts.Options.DataDirectory));
         else if (member.Gate.Removal != Removal.None)

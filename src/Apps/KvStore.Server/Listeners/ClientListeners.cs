@@ -23,7 +23,10 @@ internal sealed class ClientListeners : IAsyncDisposable
 
     private static readonly TimeSpan _stopPoll = TimeSpan.FromMilliseconds(20);
 
-    /// <summary>This leaves three of a stop's nine seconds for the leadership's transfer and the files.</summary>
+    /// <summary>
+    /// How long a stop waits for open calls. This leaves three of the stop's nine seconds to transfer the leadership
+    /// and close the files.
+    /// </summary>
     private static readonly TimeSpan _drainMax = TimeSpan.FromSeconds(6);
 
     private static readonly GrpcStatus _noLeader = new(StatusCode.Unavailable, EtcdErrors.NoLeader.Text);
@@ -102,8 +105,8 @@ internal sealed class ClientListeners : IAsyncDisposable
             Guard = flag == ClientUrls ? new ClientGuardOptions(options.ClientPingTimeMin) : null,
             KeepAliveInterval = options.KeepAliveInterval,
             KeepAliveTimeout = options.KeepAliveTimeout,
-            // Only the gRPC port limits the calls that wait for a thread. Elsewhere the number of streams has to bound
-            // rapid resets, so it does not grow with the memory.
+            // Only the gRPC port limits the calls that wait for a thread. On other ports, the stream limit is the only
+            // defence against rapid resets (CVE-2023-44487), so it does not grow with the memory.
             StreamsPerConnectionMax = options.ConcurrentStreamsMax
                 ?? (flag == ClientUrls ? options.Memory.Streams() : GrpcKestrelOptions.StreamsDefault),
         };

@@ -27,8 +27,8 @@ internal sealed record DescriptorBudget
     private const int MetricsShare = 64;
 
     /// <summary>
-    /// The memory for work that allows one connection to the metrics port. Nothing counts the memory of these
-    /// connections, so at 64 KiB each they may take only a sixteenth of it.
+    /// The metrics port gets one connection for this many bytes of working memory. No budget counts these connections,
+    /// so at 64 KiB each they are held to a sixteenth of that memory.
     /// </summary>
     private const long WorkBytesPerMetricsConnection = MemoryBudget.Mebi;
 

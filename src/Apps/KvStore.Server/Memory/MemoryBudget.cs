@@ -54,7 +54,8 @@ internal sealed record MemoryBudget
 
     /// <summary>
     /// The number of RocksDB's memtables. With four, writes slow down before they stop (ADR 0079). A small budget has
-    /// three, because one value can overfill each by half, and because the flush of a small table ends a stop soon.
+    /// three, because one large value can overfill each small memtable by half. Its write stops are short anyway,
+    /// because a small memtable is flushed quickly.
     /// </summary>
     public int WriteBuffers => IsSmall ? 3 : 4;
 

@@ -4,8 +4,8 @@ using KvStore.Platform.Linux;
 namespace KvStore.Server;
 
 /// <summary>
-/// Finds out from the flags and discovery who a starting process is meant to be. A member with data reads its
-/// identity from its log, and <see cref="EmptyStart"/> runs a member without.
+/// Finds out from the flags and discovery which member a starting process is meant to be. A member with data reads its
+/// identity from its log. <see cref="EmptyStart"/> starts a member without data.
 /// </summary>
 internal static class Bootstrap
 {
@@ -17,7 +17,10 @@ internal static class Bootstrap
             ? BootstrapPlan.Restart
             : FoundingPlan(options) ?? BootstrapPlan.Restart;
 
-    /// <summary>For a member without a log. <paramref name="hasLog"/> looks whether a log has appeared.</summary>
+    /// <summary>
+    /// Plans the start of a member without a log. <paramref name="hasLog"/> checks whether a log has appeared
+    /// meanwhile.
+    /// </summary>
     public static async Task<BootstrapPlan> PlanAsync(ServerParts parts, Func<bool> hasLog, CancellationToken stop)
     {
         var options = parts.Options;
@@ -52,7 +55,8 @@ internal static class Bootstrap
         if (!FenceRules.MayBeForeign(status, flags))
             return;
         var survey = new PeerSurvey(options);
-        // Many members restart without their advertised URLs, as etcd allows. A dead peer must not delay them long.
+        // etcd allows a restart without --initial-advertise-peer-urls, which looks like a move. That is common, so a
+        // dead peer must not delay such a start for long.
         if (FenceRules.HasOnlyMoved(status, flags))
             survey.AnswerTimeout = options.ElectionTimeout;
         foreach (var member in status.Members.Where(member => !flags.IsAt(member)))

@@ -35,7 +35,10 @@ internal sealed class EmptyStart
     private long _quietSince;
     private long? _oldMemberSilentSince;
 
-    /// <summary>Unlike those of the parts, <paramref name="options"/> list the members that discovery found.</summary>
+    /// <summary>
+    /// Unlike the options in <paramref name="parts"/>, <paramref name="options"/> include the members that discovery
+    /// found.
+    /// </summary>
     public EmptyStart(ServerParts parts, ServerOptions options)
     {
         (_parts, Options) = (parts, options);
@@ -45,7 +48,7 @@ internal sealed class EmptyStart
         if (options.JoinsExistingCluster)
         {
             _survey.AnswerTimeout = GrpcChannelOptions.ConnectTimeoutDefault;
-            // The cluster may have no majority until this member has joined.
+            // Do not wait long for silent peers, because the cluster may have no majority until this member has joined.
             _survey.TimeoutAfterData = options.ElectionTimeout / 2;
         }
 
@@ -126,8 +129,8 @@ internal sealed class EmptyStart
             _survey.Add(name: "", peer.FromUrls);
     }
 
-    // A stranger's peers must not become witnesses of a founder's fence, which would then outlast its cause.
-    // With auto, any cluster may be the one to join, because a restore changes the cluster ID.
+    // Members of an unrelated cluster must not become witnesses of a founder's fence, or the fence would outlast its
+    // cause. With auto, any cluster may be the one to join, because a restore changes the cluster ID.
     private bool MayBeOwnCluster(ulong cluster) =>
         _facts.State == InitialState.Auto
         || (_facts.State == InitialState.New && cluster == _facts.Founding?.Cluster.Value);

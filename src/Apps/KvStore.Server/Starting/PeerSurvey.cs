@@ -13,24 +13,27 @@ using Kind = KvStore.Protocol.Starts.MemberReport.Types.Kind;
 
 namespace KvStore.Server;
 
-/// <summary>Asks the peers of a starting process for their <see cref="MemberReport"/>, whatever they run.</summary>
+/// <summary>
+/// Asks the peers of a starting process for their <see cref="MemberReport"/>. A peer may also run an older release, or
+/// etcd.
+/// </summary>
 internal sealed class PeerSurvey(ServerOptions options)
 {
     /// <summary>Far more than a cluster has members.</summary>
     private const int AddressesMax = 64;
 
     /// <summary>
-    /// If a cluster is really new, the peers are not running yet, so connecting fails at once. If it already runs, they
-    /// may be slow, and without their answer a founder could vote twice.
+    /// The shortest timeout for a peer's answer. It does not delay a new cluster, whose peers refuse connections at
+    /// once. The peers of a running cluster may be slow, and without their answer a founder could vote twice.
     /// </summary>
     private static readonly TimeSpan _timeoutMin = TimeSpan.FromSeconds(5);
 
     private readonly TlsClientOptions? _tls = TlsSetup.ForPeers(options);
 
-    /// <summary>Each member as if it were silent, by its address.</summary>
+    /// <summary>The peers to ask, by address. Each has an empty report, which stands for no answer.</summary>
     private readonly ConcurrentDictionary<string, AskedPeer> _known = new(StringComparer.Ordinal);
 
-    /// <summary>Sorted, and never asked.</summary>
+    /// <summary>This process's own peer URLs, sorted. The survey skips this address.</summary>
     public IReadOnlyList<string> OwnUrls { get; private init; } = [];
 
     public ReportRequest Request { get; } = new() { AtOnce = true };
@@ -62,7 +65,7 @@ internal sealed class PeerSurvey(ServerOptions options)
         return survey;
     }
 
-    /// <summary>Any thread. An empty name is not known.</summary>
+    /// <summary>Adds a peer to ask. Pass an empty name if the peer's name is unknown. Any thread.</summary>
     public void Add(string name, IReadOnlyList<string> urls)
     {
         var peer = new AskedPeer(name, MemberIdentity.Ordered(urls), new MemberReport());

@@ -97,7 +97,7 @@ internal sealed class KeyPages(KvCalls calls, PageSizes sizes, TimeProvider time
 /// </summary>
 internal sealed record PageSizes(long FirstKeys, long KeysMax, long WantedBytes, int BytesMax)
 {
-    /// <summary>For commands that need most of their memory for other things.</summary>
+    /// <summary>For commands that have little memory, or need most of it for other things.</summary>
     public static PageSizes Small { get; } = new(FirstKeys: 64, KeysMax: 4096, WantedBytes: 2 << 20, BytesMax: 8 << 20);
 
     /// <summary>

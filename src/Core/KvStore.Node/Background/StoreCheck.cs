@@ -14,7 +14,7 @@ internal sealed class StoreCheck(NodeOptions options)
     /// <summary>Where the running check continues. No scan stays open, because the store may be replaced.</summary>
     private byte[]? _nextKey;
 
-    /// <summary>Any thread.</summary>
+    /// <summary>True if a check was requested and has not begun yet. Any thread.</summary>
     public bool IsRequested => Volatile.Read(ref _isRequested);
 
     public bool IsRunning => _nextKey is not null;

@@ -28,8 +28,8 @@ public static class RestoreClock
 
     /// <summary>A revision above all that clients can have seen, given the highest revision that is known.</summary>
     /// <remarks>
-    /// The margin is added only if the clock is of no use. It equals hours of the clock, and a restore of an older
-    /// backup within those hours would lower the revision.
+    /// The margin <see cref="UnknownRevisions"/> is added only if the clock is behind. The clock needs hours to advance
+    /// by that margin, and a second restore of an older backup within those hours would lower the revision.
     /// </remarks>
     public static Revision RevisionAbove(Revision highest, DateTimeOffset now) =>
         IsBehind(highest, now) ? new Revision(highest.Value + UnknownRevisions) : RevisionAt(now, highest);

@@ -33,7 +33,7 @@ internal sealed class MemberPublisher(NodeOptions options, MemberId self, Publis
             return null;
         var isAsConfigured = IsAsConfigured(member);
         var hasDigest = !store.Applied.Digest.IsEmpty;
-        // A snapshot from an older release takes the digest away, but the member stays published.
+        // Once done, stay done, even if a snapshot from an older release later leaves this member without a digest.
         IsDone = isAsConfigured && cluster.Version.Length > 0 && (hasDigest || IsDone);
         if (raft.Leader.IsNone)
             return null;
@@ -47,8 +47,9 @@ internal sealed class MemberPublisher(NodeOptions options, MemberId self, Publis
     }
 
     /// <summary>
-    /// A restart of the digest can hide a difference, so the member first replays its own log, which may bring the
-    /// digest back. A member that takes no entries would never apply the restart, and so would repeat it forever.
+    /// Restarting the digest can hide a difference between members, so the member first replays its own log, which may
+    /// bring its digest back. A member that takes no entries would never apply the restart, and would propose it
+    /// forever.
     /// </summary>
     private bool MayRestartDigest(RaftCore raft) =>
         !raft.TakesNoEntries && (raft.AppliedIndex >= lastAtStart || raft.AppliedIndex == raft.LastIndex);

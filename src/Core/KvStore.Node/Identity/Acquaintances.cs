@@ -56,7 +56,8 @@ public sealed class Acquaintances
         _opened = opened;
         _run = NewId(prng);
         _own = opened.IsDescribedBy(stored) ? stored!.Clone() : Begin(opened, prng);
-        // A member meets peers and stores this record only after its fence has fallen (see FencedLog).
+        // Clearing the fence here is safe: the member meets peers and stores this record only after FencedLog has
+        // lifted the fence.
         _hasFenceFallen = _own.Fence is { Kind: FenceKind.WrongLog };
         _own.Fence = null;
         _lineage = new Lineage(_own.Lineage);
@@ -121,10 +122,11 @@ public sealed class Acquaintances
     /// </summary>
     public long NeededFor(MemberId peer) => Math.Max(_historyChange, _directoryChanges.GetValueOrDefault(peer.Value));
 
-    /// <summary>What this member tells a process that asks before it takes part.</summary>
+    /// <summary>This member's answer to a starting process that surveys its peers.</summary>
     public MemberReport Report(NodeStatus status)
     {
-        // A joining member opens an empty log, and a restored member has data without having had a leader.
+        // Never having had a leader is not enough: that also holds for a joining member, whose log is empty, and for a
+        // restored member, which has data.
         var hasOnlyFounded =
             !_opened.HasHadLeader
             && _opened.RestoredAt == Revision.Zero
@@ -485,21 +487,26 @@ public sealed class Acquaintances
             Last = status.CommitIndex.Value,
             LeaderRun = status.IsLeader && status.Term == term ? _run : 0,
         };
-        // A member without peers stores its terms when it meets the first peer.
+        // A member without peers need not store a new term at once. Its terms are stored when it meets its first peer.
         if (_lineage.Record(committed) && _own.Others.Count > 0)
             CountUrgentChange();
     }
 
     /// <summary>
-    /// A peer that is not listed stops no member that works, or that all voters have just accepted, unless the peer has
-    /// a leader and its cluster has outgrown this copy.
+    /// Whether this member fences itself when a peer knows it to be an older copy. A listed peer is always obeyed, and
+    /// so is a peer with a leader whose cluster has outgrown this copy. Any other peer is ignored if this member has a
+    /// leader, or if the voters have just lifted its fence.
     /// </summary>
     private bool YieldsAsCopy(Introduction peer, NodeStatus status) =>
         IsListed(status, peer.Member)
         || (peer.HasLeader && IsOutgrown(peer, status))
         || !(status.HasLeader || _hasFenceFallen);
 
-    /// <summary>A branch yields to a voter that knows it as a copy, or to a leader that could overwrite it.</summary>
+    /// <summary>
+    /// Whether this member fences itself when its log has branched from a peer's. It yields to a peer whose leader
+    /// could overwrite its log. It also yields to a peer that knows it to be an older copy, if that peer is a voter, or
+    /// has a leader and a cluster that has outgrown this copy.
+    /// </summary>
     private bool YieldsAsBranch(Introduction peer, NodeStatus status)
     {
         var isOlderCopy = AppliedKnownTo(peer) > LogEnd(status);
@@ -526,7 +533,8 @@ public sealed class Acquaintances
         fence.Applied = peer is null ? 0 : AppliedKnownTo(peer);
         if (peer is { Address: not "" })
             fence.Witnesses.Add(peer.Address);
-        // A longer log is another log only if no lane can still hold entries for this one.
+        // A longer log at a later start lifts the fence, because the right log must have come back. That is proof only
+        // if this log cannot grow any more, by entries that still wait in a lane.
         var mayGrow = _heard.Count > 0 || Voters(status) < 2;
         if (!mayGrow)
             fence.LogEnd = Math.Max(fence.Applied, status.LastIndex.Next.Value);
@@ -555,8 +563,8 @@ public sealed class Acquaintances
         if (_own.RestoredAt != 0)
             return false;
         var isAlone = History != 0 && _own.Others.Count == 0;
-        // The peer may be a stranger. Data that clients may have used yields to it in only one case: the emptied
-        // founder of a cluster that has grown serves alone, while that cluster works.
+        // The peer may belong to an unrelated cluster. So data that clients may have used is fenced in only one case:
+        // this member was emptied and has founded a cluster alone, while the peer's cluster has a leader.
         return MayBeInUse ? isAlone && peer.HasLeader : isAlone || History == 0;
     }
 

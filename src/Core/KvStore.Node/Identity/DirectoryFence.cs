@@ -41,7 +41,10 @@ public sealed class DirectoryFence(IFileSystem files, NodeOptions options)
     public Fence? JudgeOwner(NodeStatus status, OwnFlags flags, IReadOnlyList<AskedPeer> peers) =>
         Judge(_withLog, stored => FenceRules.OfOwner(status, flags, peers, stored.Fence));
 
-    /// <summary>With --force-new-cluster, the operator has chosen this data, whatever it lacks.</summary>
+    /// <summary>
+    /// Returns the fence that holds for an opened log, or null. --force-new-cluster overrides the fence, because the
+    /// operator has then chosen this data, whatever it lacks.
+    /// </summary>
     internal Fence? JudgeLog(OpenedData opened)
     {
         if (files.Exists(_withoutLog.Path))

@@ -11,14 +11,14 @@ namespace KvStore.Node;
 /// stored, and returns the fence that holds now, or null. Pure.
 /// </summary>
 /// <remarks>
-/// Silence never raises a fence, because etcd's founders start one by one. It never lowers one either, because the
-/// silent member may be the only one that knows better.
+/// A peer that does not answer never causes a fence, because founding members start one by one, as in etcd. Its silence
+/// never lifts a fence either, because it may be the only peer that knows that the directory is wrong.
 /// </remarks>
 public static class FenceRules
 {
     /// <summary>
-    /// The step of <see cref="StartRules"/> that judges a plan. Returns <paramref name="stored"/> itself if only
-    /// silence upholds that fence.
+    /// Judges the plan of a member without data, for <see cref="StartRules"/>. Returns <paramref name="stored"/> itself
+    /// if no peer objects now, but a witness of that fence has not answered.
     /// </summary>
     public static Fence? OfEmpty(StartFacts start, BootstrapPlan plan, Fence? stored)
     {
@@ -42,7 +42,7 @@ public static class FenceRules
         if (etcd.Count > 0)
             return Raise(FenceReasons.EtcdRuns(etcd[0], start.DataDirectory), earlier.Member, etcd);
 
-        // A stranger at one address does not keep a member that has never run from a cluster that exists already.
+        // A member that has never run may join its existing cluster, even if another cluster answers at one address.
         var withData = peers.Where(HasData).ToList();
         var clusterExists = !plan.IsFounder || withData.Exists(peer => peer.Report.Cluster == plan.Cluster.Value);
         if (clusterExists && earlier.Member == 0)
@@ -58,13 +58,17 @@ public static class FenceRules
         return earlier.Witnesses.Except(answering).Any() ? earlier : null;
     }
 
-    /// <summary>False if the member was added again, or its flags now describe another cluster.</summary>
+    /// <summary>
+    /// Whether a stored fence applies to this plan. False if the member was added again under a new ID, or its flags
+    /// now describe another cluster.
+    /// </summary>
     public static bool Concerns(Fence fence, BootstrapPlan plan) =>
         fence.Member == plan.Self.Value || (plan.IsFounder && fence.Cluster == plan.Cluster.Value);
 
     /// <summary>
-    /// Judges a log that was just opened. The right directory has no fence, but with --wal-dir the right log can also
-    /// return alone. <see cref="OfOwner"/> judges another member's directory.
+    /// Returns the stored fence if it still holds for the log that was just opened. With --wal-dir, the right log can
+    /// come back into a fenced directory, so a log that reaches the fence's LogEnd lifts the fence.
+    /// <see cref="OfOwner"/> judges another member's directory.
     /// </summary>
     public static Fence? OfLog(OpenedData opened, Fence? stored) =>
         stored is { Kind: not FenceKind.OtherOwner } && (stored.LogEnd == 0 || opened.LogEnd.Value < stored.LogEnd)
@@ -72,8 +76,9 @@ public static class FenceRules
             : null;
 
     /// <summary>
-    /// True if enough of the log is replayed for <see cref="MayBeForeign"/>. A member that its store already describes
-    /// does not wait, because the cluster may need its vote. A member that has moved and is listed alone does wait.
+    /// True if enough of the log is replayed for <see cref="MayBeForeign"/>. If the member list already matches the
+    /// flags, the start does not wait for the rest, because the cluster may need this member's vote. It does wait if
+    /// the address has changed and the list has only this member so far.
     /// </summary>
     public static bool KnowsOwner(NodeStatus status, OwnFlags flags)
     {
@@ -123,7 +128,10 @@ public static class FenceRules
         return stored?.Name == flags.Name ? stored : null;
     }
 
-    /// <summary>Judges a fenced log, whose member opens no stream on which it could hear of its removal.</summary>
+    /// <summary>
+    /// Returns a removal's fence if the peers' reports show that this fenced member was removed. A fenced member opens
+    /// no stream to its peers, so it cannot learn that in the usual way.
+    /// </summary>
     public static Fence? OfRemoved(Introduction own, IReadOnlyList<AskedPeer> peers) =>
         IsRemoved(new MemberId(own.Member), own.History, peers) ? NewRemoval() : null;
 

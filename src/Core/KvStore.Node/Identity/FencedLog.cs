@@ -79,7 +79,8 @@ public sealed class FencedLog(Fence fence, Acquaintances known, NodeStatus statu
             .Select(Member.Of)
             .Where(IsWitness)
             .Select(WaitReasons.NameOf);
-        // An older release names no objector, and the only voter has no other witness.
+        // A fence may have no witness at all: an older release stored no objector, and a lone voter has no other voter
+        // to ask. Such a fence must not be lifted just because no witness is missing.
         var hasWitnesses = fence.Witnesses.Count > 0 || members.Count(static member => !member.IsLearner) > 1;
         if (fence.Kind == FenceKind.WrongLog && hasWitnesses && members.Any(member => member.Id == Report.Member))
             return [.. missing];

@@ -11,11 +11,15 @@ namespace KvStore.Node;
 /// </summary>
 internal sealed class Lineage(IList<CommittedTerm> terms)
 {
-    /// <summary>A branch is noticed for this many elections. Each term adds about 30 bytes to a probe.</summary>
+    /// <summary>
+    /// How many terms are kept. After more elections than this, a branch may go unnoticed. Each term adds about 30
+    /// bytes to a probe.
+    /// </summary>
     private const int TermsMax = 64;
 
     /// <summary>
-    /// Earlier terms are not compared with each other, because a snapshot may have ended a branch that nobody noticed.
+    /// True if the newest term of either lineage contradicts the other lineage. Earlier terms are not compared with
+    /// each other, because a snapshot may have ended a branch that nobody noticed.
     /// </summary>
     public bool HasBranchedFrom(IList<CommittedTerm> others) => EndsApart(terms, others) || EndsApart(others, terms);
 
@@ -31,7 +35,8 @@ internal sealed class Lineage(IList<CommittedTerm> terms)
     }
 
     /// <summary>
-    /// Takes from a peer the leaders, and the terms that a snapshot has skipped. True if any was unknown.
+    /// Fills in from a peer's lineage who led each term, and the terms that this member skipped by a snapshot. True if
+    /// any of that was new.
     /// </summary>
     public bool Learn(IList<CommittedTerm> others)
     {

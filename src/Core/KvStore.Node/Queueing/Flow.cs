@@ -3,7 +3,10 @@ namespace KvStore.Node;
 /// <summary>The calls that keep their order in a <see cref="FairQueue{T}"/>: those of a user on a connection.</summary>
 public readonly record struct Flow(ClientName Client, string Connection)
 {
-    /// <summary>True for a connection's second flow, in which the release of a lock passes its other writes.</summary>
+    /// <summary>
+    /// True for a connection's second flow, in which removals, such as the release of a lock, overtake the connection's
+    /// other writes.
+    /// </summary>
     public bool IsForRemovals { get; init; }
 }
 

@@ -42,9 +42,9 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax, TimeSpan
     }
 
     /// <summary>
-    /// Queues a write. A removal passes the other writes of its connection in a second flow. But the waiting writes of
-    /// one key share a flow, which keeps their order: a lock's key that was written after its removal would block the
-    /// lock.
+    /// Queues a write. A removal goes into a second flow, and so overtakes the other writes of its connection. But the
+    /// waiting writes of one key share a flow, which keeps their order: a lock's key that was written after its removal
+    /// would block the lock.
     /// </summary>
     public void Add(Flow flow, QueuedWrite write)
     {

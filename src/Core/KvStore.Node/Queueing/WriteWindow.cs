@@ -35,10 +35,16 @@ public sealed class WriteWindow(long floorBytes, long bytesMax)
     private const double ProbeBytesPerSecond = 512 << 10;
     private const double ProbeDelayPerAge = 0.75;
 
-    /// <summary>A write is small if it fits this often into the free reserve, so smaller writes still fit.</summary>
+    /// <summary>
+    /// A write may use the reserve only if this many writes of its size would fit into the free part. That leaves room
+    /// for smaller writes.
+    /// </summary>
     private const int SmallWritesMin = 16;
 
-    /// <summary>With this, small and large puts reach about the same cost a second on the same processors.</summary>
+    /// <summary>
+    /// The fixed cost of an entry, which is added to its size. With this value, a member applies about the same cost
+    /// per second for small puts as for large ones.
+    /// </summary>
     private const int EntryBytes = 512;
 
     /// <summary>The idle share is a moving average over this many ticks: by default, two seconds.</summary>
@@ -55,7 +61,10 @@ public sealed class WriteWindow(long floorBytes, long bytesMax)
     /// <summary>The bytes that a command takes of the window.</summary>
     public static long CostOf(int commandBytes) => EntryBytes + commandBytes;
 
-    /// <summary>Large probes back off as the oldest write in the log ages, or they would swamp a narrow link.</summary>
+    /// <summary>
+    /// How long a full window waits without a reply before it admits one write as a probe. For large writes, the delay
+    /// grows with the age of the oldest write in the log, or the probes would swamp a narrow link.
+    /// </summary>
     public static TimeSpan ProbeDelay(long lastCost, TimeSpan age) =>
         TimeSpan.FromSeconds(
             Math.Clamp(age.TotalSeconds * ProbeDelayPerAge, 0.5, 0.5 + (lastCost / ProbeBytesPerSecond))

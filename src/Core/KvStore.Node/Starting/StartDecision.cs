@@ -13,10 +13,13 @@ public abstract record StartDecision
     /// <summary>Takes part. A member without data creates its log, under an ID that has never run.</summary>
     public sealed record Start(BootstrapPlan Plan) : StartDecision;
 
-    /// <summary>Asks the leader to replace the old member, which is none if it was removed already.</summary>
+    /// <summary>Asks the leader to replace the old member. Its ID is None if it was removed already.</summary>
     public sealed record Replace(AskedPeer Leader, MemberId Old) : StartDecision;
 
-    /// <summary>Asks DNS which entry of --initial-cluster is the member's, and asks the peers again.</summary>
+    /// <summary>
+    /// Asks DNS which entry of --initial-cluster is the member's, and then decides again with the same answers from the
+    /// peers.
+    /// </summary>
     public sealed record Resolve(Member Member) : StartDecision;
 
     /// <summary>Ends the process.</summary>

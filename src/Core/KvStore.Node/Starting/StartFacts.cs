@@ -12,7 +12,7 @@ public sealed record StartFacts
 
     public required string Name { get; init; }
 
-    /// <summary>Sorted.</summary>
+    /// <summary>This member's peer URLs, sorted.</summary>
     public required IReadOnlyList<string> PeerUrls { get; init; }
 
     /// <summary>The cluster of --initial-cluster. Null if that does not list this member, as Auto allows.</summary>
@@ -28,7 +28,9 @@ public sealed record StartFacts
     /// <summary>True if some member has answered with data since this process started.</summary>
     public bool HasSeenData { get; init; }
 
-    /// <summary>True if no member has dialled this one for so long that any member that can would have.</summary>
+    /// <summary>
+    /// True if no peer has dialled this member for so long that every running peer would have tried by now.
+    /// </summary>
     public bool IsQuiet { get; init; }
 
     /// <summary>How long a leader has been reporting that this member's old member is silent.</summary>

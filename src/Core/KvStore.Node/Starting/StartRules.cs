@@ -31,14 +31,17 @@ public static class StartRules
             return wish;
         if (FenceRules.OfEmpty(facts, plan, stored) is { } fence)
             return BehindFence(wish, fence, facts, isRaisedNow: !ReferenceEquals(fence, stored)) with { Fence = fence };
-        // A founding member has its name before it runs, so the name is no reason for a fence.
+        // A listed name refuses the join, but raises no fence: a founding member has its name before it has ever run.
         var hasName = plan.Members.Any(member => member.Id == plan.Self && member.IsStarted);
         return facts.State == InitialState.Existing && hasName
             ? new Refuse(FenceReasons.DataIsGone(plan.Self, facts.DataDirectory))
             : wish;
     }
 
-    /// <summary>Without a plan, the founding is judged, so that no later process founds beside known data.</summary>
+    /// <summary>
+    /// The plan that the fence rules must judge, or null. If the member does not start now, its founding plan may be
+    /// judged instead. The fence then keeps a later process from founding a cluster beside the data that was seen.
+    /// </summary>
     private static BootstrapPlan? PlanToJudge(StartDecision wish, StartFacts facts)
     {
         if (wish is Start start)

@@ -47,8 +47,8 @@ internal sealed class EventSequence(ReadOnlyMemory<KeyEvent> events, PassHistory
     }
 
     /// <summary>
-    /// The event at the first position, with its prev_kv. The caller asks next for those of the other positions that
-    /// pass the filters, so their prev_kvs are read in the same batch.
+    /// Encodes the event at the first position with its prev_kv. The caller will next ask for the events at the other
+    /// positions that pass the filters, so their prev_kvs are read in the same batch.
     /// </summary>
     public ReadOnlyMemory<byte> EncodedWithPrevious(ReadOnlySpan<int> positions, WatchFilters filters)
     {

@@ -17,11 +17,14 @@ namespace KvStore.Api;
 public sealed class SimpleTokens : ITokenAssignments, ICallerTokens, IDisposable
 {
     /// <summary>
-    /// The most tokens kept with little memory. Each costs a 50 ms password check, so only a long TTL leads to as many.
+    /// The limit on tokens in a small memory budget. Each token costs a password check of 50 ms, so only a long TTL
+    /// lets this many accumulate.
     /// </summary>
     public const int CountMaxDefault = 65_536;
 
-    /// <summary>The limit with much memory, because the Apply thread searches all tokens to evict some.</summary>
+    /// <summary>
+    /// The limit on tokens in even the largest budget, because the Apply thread searches all tokens to evict some.
+    /// </summary>
     public const int CountMaxHighest = 1 << 20;
 
     /// <summary>The approximate memory of one token.</summary>

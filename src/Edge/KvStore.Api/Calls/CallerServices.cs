@@ -54,8 +54,8 @@ internal sealed class CallerServices(GrpcCall call)
     }
 
     /// <summary>
-    /// Reads again if users or roles change during the read, so that a waiter keeps its place. While the token still
-    /// identifies the user, the refusal goes to the caller, whose token may be outdated.
+    /// Retries the read if users or roles change during it, so that a waiter keeps its place in a lock's queue. It does
+    /// not retry until the user is known without the token, because the token itself may be outdated.
     /// </summary>
     public async Task<RangeResponse> RangeAsync(RangeRequest request)
     {

@@ -94,7 +94,8 @@ public sealed class NodeCalls
         call?.MayHaveEffect = true;
         var reply = _calls.Begin(id, (EtcdCall?)call, isCommand: true);
         var isQueued = Writes.Propose((EtcdCall?)call, new Proposal(id, command.WrittenMemory), kind, request);
-        // Writes must not wait inside their connection's flow-control window, which the renewals of leases share.
+        // Free the request's part of the connection's flow-control window. Otherwise waiting writes would block the
+        // lease renewals on the same connection.
         if (kind is CommandKind.Put or CommandKind.DeleteRange or CommandKind.Txn)
             call?.MoveRequestTo(command.WrittenMemory[^request.Length..]);
         // A queued write must not take effect long after its caller has left.

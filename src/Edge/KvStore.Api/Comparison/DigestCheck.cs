@@ -10,7 +10,9 @@ namespace KvStore.Api;
 /// </summary>
 public sealed class DigestCheck(IKvNode node, MemberComparison comparison, TimeProvider time)
 {
-    /// <summary>Leaves most of a minute for a scrape and for the evaluation of the alert.</summary>
+    /// <summary>
+    /// The time between comparisons. It is short enough for a scrape and the alert to follow within a minute.
+    /// </summary>
     private static readonly TimeSpan _interval = TimeSpan.FromSeconds(5);
 
     private volatile ImmutableDictionary<MemberId, DigestVerdict> _verdicts = [];

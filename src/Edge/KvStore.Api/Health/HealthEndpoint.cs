@@ -17,7 +17,10 @@ public sealed class HealthEndpoint
     /// </summary>
     private const string Progress = "progress";
 
-    /// <summary>The client ports open just after the first read, unless the data is compared first.</summary>
+    /// <summary>
+    /// How long a health check waits for the client ports. They open just after the member's first read, unless its
+    /// data is compared with the peers' first.
+    /// </summary>
     private static readonly TimeSpan _portsTimeout = TimeSpan.FromSeconds(5);
 
     public static IReadOnlyList<string> LivenessChecks { get; } = [Progress, "serializable_read"];

@@ -223,7 +223,7 @@ internal sealed class KvReads(
         var isQuick = bytesMax <= GrpcCall.SmallAnswerBytes && !ReadCost.MayScan(kind, request.Span);
         if (isQuick && queues.Reads.TryTake())
             return new(BuildWithPermit(kind, request.Span, bytesMax));
-        // If all permits are taken, the disk is slow or hangs, and a turn may never come.
+        // If all permits are taken, the disk may hang, and a turn may never come. So try to answer from memory first.
         var triesMemory = isQuick || queues.Reads.AreAllTaken;
         return triesMemory && BuildFromMemory(kind, request.Span, bytesMax) is { } cached
             ? new(cached)

@@ -7,7 +7,10 @@ namespace KvStore.Api;
 /// <summary>The queues in which calls wait for their turn (ADR 0076), and who waits in them. Thread-safe.</summary>
 internal sealed class CallQueues(WriteAdmission writes, ApiOptions options, CallerSecurity security)
 {
-    /// <summary>An eighth of the streams of the connection to the leader, which renewals also need.</summary>
+    /// <summary>
+    /// Queries of leases may take an eighth of the streams of the connection to the leader, because renewals need that
+    /// connection, too.
+    /// </summary>
     public const int LeaseQueriesMax = 512;
 
     /// <summary>

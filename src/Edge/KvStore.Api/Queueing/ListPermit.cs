@@ -12,7 +12,10 @@ internal sealed class ListPermit : IDisposable
 
     private static readonly TimeSpan _checkInterval = TimeSpan.FromMilliseconds(10);
 
-    /// <summary>The longest time with a permit. The next list then has most of etcdctl's 5 s left.</summary>
+    /// <summary>
+    /// The longest time for which a list holds its permit. The next list then has most of etcdctl's timeout of 5 s
+    /// left.
+    /// </summary>
     private static readonly TimeSpan _holdMax = TimeSpan.FromSeconds(2);
 
     private readonly ITimer? _checks;

@@ -11,8 +11,9 @@ namespace KvStore.Grpc.Client;
 internal sealed class Dialer(EndpointName name, GrpcChannelOptions options)
 {
     /// <summary>
-    /// The failures that get no probe after a probe has explained nothing. Behind a round-robin balancer, a probe takes
-    /// the next member's turn. This many attempts in a row reach every member of a cluster of seven.
+    /// After a probe has found no cause for a failure, this many further failures are not probed. Behind a round-robin
+    /// balancer, each probe uses up the next member's turn. Without probes, the attempts reach every member of a
+    /// cluster of seven.
     /// </summary>
     private const int UnprobedFailures = 6;
 

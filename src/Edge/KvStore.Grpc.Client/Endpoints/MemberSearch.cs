@@ -10,7 +10,8 @@ namespace KvStore.Grpc.Client;
 internal sealed class MemberSearch(GrpcChannel channel)
 {
     /// <summary>
-    /// A balancer that chooses at random among three members picks the same one this often once in 81 searches.
+    /// The most connections that one search tries. If a balancer chooses at random among three members, all of them
+    /// reach the refusing member in only one of 81 searches.
     /// </summary>
     private const int ConnectionsMax = 4;
 
@@ -20,8 +21,8 @@ internal sealed class MemberSearch(GrpcChannel channel)
     private static readonly CallOptions _probe = new() { Headers = new Metadata { { LeaderAbsence.Header, "true" } } };
 
     /// <summary>
-    /// How long a result stands, which limits the handshakes that a cluster without a leader gets. A probe, and a call
-    /// that waits for the search, have the same time.
+    /// How long a search's result is reused, which limits the handshakes that a cluster without a leader gets. It is
+    /// also the timeout of a probe, and of a call's wait for the search.
     /// </summary>
     private static readonly TimeSpan _interval = TimeSpan.FromSeconds(2);
 
@@ -87,7 +88,8 @@ internal sealed class MemberSearch(GrpcChannel channel)
         }
         catch (GrpcException failure)
         {
-            // The probe has no token. A member that asks for a user has already checked that it can serve.
+            // The probe has no token, so an authentication error counts as success: a member checks that it can serve
+            // before it checks the user.
             return failure.Outcome() == FailureOutcome.Final && failure.Code != StatusCode.Unimplemented;
         }
         catch (ObjectDisposedException)

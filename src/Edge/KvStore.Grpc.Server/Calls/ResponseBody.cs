@@ -280,8 +280,8 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
             unflushed = await WritePieceAsync(_largeAnswer.Rest.Span[i], unflushed).ConfigureAwait(false);
         while (_largeAnswer is PiecewiseAnswer { HasNext: true } piecewise)
         {
-            // Kestrel's output loop spins while a stream has unflushed bytes. A few such loops would hold all threads
-            // of the pool, for which the next piece waits.
+            // Flush before waiting for the next piece. Kestrel's output loop spins while a stream has unflushed bytes,
+            // and a few such loops would hold all pool threads, one of which must produce that piece.
             if (unflushed > 0)
                 await EndChunkAsync().ConfigureAwait(false);
             var piece = await piecewise.NextAsync().ConfigureAwait(false);

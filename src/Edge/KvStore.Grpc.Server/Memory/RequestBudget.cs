@@ -37,7 +37,8 @@ public sealed class RequestBudget(
 
     private readonly SharedBudget _budget = new(bytesMax, time) { OnEnded = onEnded };
 
-    // Takes smaller requests while others wait, because the first in line may wait for a client that sends slowly.
+    // Memory for smaller requests while others wait, because the first request in line may be waiting for memory that a
+    // slow client holds.
     private readonly SharedBudget _reserve = new(bytesMax / 8, time);
     private int _waiting;
 

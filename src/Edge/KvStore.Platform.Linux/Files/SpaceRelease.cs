@@ -119,7 +119,8 @@ public sealed class SpaceRelease : IDisposable
     {
         if (!_removed.TryPeek(out var file))
             return false;
-        // The files of a directory that was deleted by mistake are still in use, and may be the last copy of the keys.
+        // Truncate nothing if a whole directory was deleted by mistake. Its files are still in use, and may be the last
+        // copy of the keys.
         if (_directories.Any(IsDeleted) || !TryShorten(file))
             _removed.Dequeue().Dispose();
         return true;
@@ -198,7 +199,10 @@ public sealed class SpaceRelease : IDisposable
         return true;
     }
 
-    /// <summary>Opens the directory, because the path of a pinned one is a link with a time of its own.</summary>
+    /// <summary>
+    /// Reads the time from the opened directory, because the path of a pinned directory is a link in /proc, which has a
+    /// time of its own.
+    /// </summary>
     private static DateTime ChangeTimeOf(string directory)
     {
         using var handle = TryOpen(directory);

@@ -62,8 +62,9 @@ internal static class StoreDirectory
     }
 
     /// <summary>
-    /// Looks at the first comparator, which comes before any key of a user. The list of families would not do: a crash
-    /// can come before they are created. RocksDB checks the comparator, so a wrong answer cannot open a store.
+    /// Recognizes the split layout by the first comparator name in the manifest, which comes before any user's key. The
+    /// list of families would not do, because a crash can come before they are created. RocksDB checks the comparator,
+    /// so a wrong answer cannot open a store.
     /// </summary>
     private static bool IsOfSplitLayout(string manifest)
     {

@@ -11,13 +11,19 @@ namespace KvStore.RocksDb;
 /// <param name="MarkWordsMax">See <see cref="RocksStoreOptions.MarkWordsMax"/>.</param>
 internal sealed record CleaningRules(long FileBytes, long RunBytesMax, int MarkWordsMax)
 {
-    /// <summary>With the other tables, a store of large values then takes at most 1.5 times its data.</summary>
+    /// <summary>
+    /// The most dead bytes for each live byte. Including the other tables, a store of large values then takes at most
+    /// 1.5 times its data.
+    /// </summary>
     private const double DeadPerLiveByteMax = 0.45;
 
     /// <summary>A file with this share of live bytes costs little to rewrite, so waiting would gain nothing.</summary>
     private const double NearlyEmpty = 1.0 / 32;
 
-    /// <summary>A quiet member flushes twice a minute, so it joins files every eight minutes.</summary>
+    /// <summary>
+    /// The fewest small files that are joined. A quiet member flushes twice a minute, so it joins files every eight
+    /// minutes.
+    /// </summary>
     private const int JoinedFilesMin = 16;
 
     /// <summary>A joined file is this many times larger than each part, so a value is joined seldom.</summary>

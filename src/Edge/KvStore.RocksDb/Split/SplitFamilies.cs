@@ -18,13 +18,21 @@ namespace KvStore.RocksDb;
 /// </remarks>
 internal sealed class SplitFamilies : IDisposable
 {
-    /// <summary>The store's writer waits for one removal of marks, which takes about a millisecond.</summary>
+    /// <summary>
+    /// The most mark words that one batch removes. The store's writer waits for that batch, which takes about a
+    /// millisecond.
+    /// </summary>
     private const int RemovedWordsMax = 500;
 
-    /// <summary>In a native batch, each record also names its family, and a deletion may become a word.</summary>
+    /// <summary>
+    /// How much a record may grow in a native batch: it also names its family, and a deletion may become a mark word.
+    /// </summary>
     private const int RecordGrowthBytes = 10;
 
-    /// <summary>The kept batch has 4 MiB, or less in a small memory budget. Only its used pages take memory.</summary>
+    /// <summary>
+    /// The reused batch has a memory table's size divided by this: 4 MiB, or less in a small memory budget. Only its
+    /// used pages take memory.
+    /// </summary>
     private const int KeptBatchesPerTable = 16;
 
     private readonly DatabaseHandle _database;
@@ -176,7 +184,8 @@ internal sealed class SplitFamilies : IDisposable
             return;
         }
 
-        // A revision stays removable for a while after its mark is gone, so both sets count.
+        // A revision stays in _removable for a while after its mark is gone, so check both the current and the
+        // removable marks.
         if (((bits | _removable.BitsOf(mark.Group)) & mark.Bits) == 0)
             return;
         changed[mark.Group] = bits & ~mark.Bits;

@@ -168,7 +168,10 @@ internal sealed class ArchiveRevertCommand(Invocation call, ValueDisplay? displa
             ? $"the revert includes {PlanReport.Quote(step)}, because {reason}"
             : null;
 
-    /// <summary>A revert that deletes nothing only warns, because a whole key is a usual prefix there.</summary>
+    /// <summary>
+    /// Refuses a revert with --delete-newer whose prefix may match keys by accident. Other reverts only warn, because
+    /// users often give one whole key as the prefix.
+    /// </summary>
     private void CheckForSlip(bool isDry)
     {
         if (_doubt is null || call.Line.GetValue<bool>("--force"))

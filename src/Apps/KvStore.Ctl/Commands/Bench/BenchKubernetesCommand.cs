@@ -55,7 +55,7 @@ internal static class BenchKubernetesCommand
         BenchFlags.RefuseArguments(call);
         var isJson = BenchOutput.IsJson(call);
         var plan = PlanOf(call);
-        // Each set of connections goes round the endpoints in whole turns, so that all sets have the same order.
+        // A set's size is a multiple of the number of endpoints, so the same index means the same member in every set.
         var endpoints = call.ClientOptions.Endpoints.Count;
         var setSize = endpoints * (int)Math.Ceiling((double)KubernetesModel.ApiServers / endpoints);
         using var connections = await BenchConnections.OpenAsync(call, setSize * (1 + KubernetesModel.Resources));

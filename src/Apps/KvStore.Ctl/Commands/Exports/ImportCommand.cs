@@ -155,7 +155,10 @@ internal sealed class ImportCommand(Invocation call)
 
     private static bool IsDeletion(PlannedStep step) => step.Action == PlannedAction.Delete;
 
-    /// <summary>A dry run needs no room, so it lists all puts in key order.</summary>
+    /// <summary>
+    /// Whether a step runs before the puts in key order. Deletions always do. Puts that shrink a value do so to free
+    /// space, which a dry run does not need.
+    /// </summary>
     private bool IsEarly(PlannedStep step) => _overwrites && !_isDry ? step.MakesRoom : IsDeletion(step);
 
     /// <summary>The steps for the file's keys that have had no step yet. Both sequences are in key order.</summary>

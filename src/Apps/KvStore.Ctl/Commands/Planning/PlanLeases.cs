@@ -32,7 +32,7 @@ internal sealed class PlanLeases(Invocation call, ByteString? newPrefix)
             "Also change, delete and add keys of living leases, which can break their clients' locks"
         );
 
-    /// <summary>Whether a key has the wanted lease, or what a run with these flags gives it instead.</summary>
+    /// <summary>Whether a key has the wanted lease, or the substitute that this run would give it.</summary>
     public bool HasLeaseOf(KeyValue now, KeyValue wanted) =>
         now.Lease == wanted.Lease || (!_changesLeases && HasSubstitute(now, wanted));
 
@@ -87,7 +87,7 @@ internal sealed class PlanLeases(Invocation call, ByteString? newPrefix)
     {
         var lease = step.Wanted!.Lease;
         var seconds = step.TtlSeconds;
-        // A free ID is kept, so that a client that moves with its keys can go on renewing the lease.
+        // Grant the old lease ID if it is free, so that a client that moves with its keys can go on renewing the lease.
         if (seconds > 0 && await TryGrantAsync(lease, seconds))
             return Granted.OldId;
         if (_changesLeases)
@@ -123,7 +123,10 @@ internal sealed class PlanLeases(Invocation call, ByteString? newPrefix)
     private bool HasSubstitute(KeyValue now, KeyValue wanted) =>
         wanted.Lease != 0 && now.Lease == SubstituteOf(wanted.Lease);
 
-    /// <summary>The prefix counts, so that two copies of a tenant share no lease.</summary>
+    /// <summary>
+    /// Derives the ID of a substitute lease. The hash includes the prefix, so that two copies of a tenant share no
+    /// lease.
+    /// </summary>
     private long SubstituteOf(long lease)
     {
         var id = new byte[sizeof(long)];

@@ -41,7 +41,8 @@ internal static class DiskLoadChecks
         if (IsHeldBack(earlier) && IsHeldBack(now))
             return "they wait for their turn, because the store's flushes or merges are behind";
 
-        // A log also syncs nearly all the time under a moderate load, in small batches. Then no write waits.
+        // Busy syncing alone proves nothing: under a moderate load, the log also syncs small batches nearly all the
+        // time. So writes must be waiting, too.
         var syncing = RatioOf("etcd_disk_wal_fsync_duration_seconds_sum");
         if (syncing > SyncingRatioMax && HasWaitingWrites(earlier) && HasWaitingWrites(now))
             return $"they wait for their turn, and the log syncs {Percent(syncing)} of the time";
