@@ -14,11 +14,11 @@ public static class ArchiveKeyFile
     /// <exception cref="FormatException">
     /// The file cannot be read, is too large, or is not plain text (for example, compressed or encrypted).
     /// </exception>
-    public static string Read(string path)
+    public static string Read(string path, Func<string, Stream> open)
     {
         try
         {
-            using var file = File.OpenRead(path);
+            using var file = open(path);
             var bytes = new byte[BytesMax + 1];
             var length = file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
             return length <= BytesMax

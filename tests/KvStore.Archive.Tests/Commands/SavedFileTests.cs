@@ -64,7 +64,7 @@ public sealed class SavedFileTests : IAsyncDisposable
         var next = new string('2', 64) + "\n";
         var oldId = ArchiveKeys.Parse(old).CurrentId;
         var nextId = ArchiveKeys.Parse(next).CurrentId;
-        ArchiveKeys Read(byte[] bytes) => ArchiveKeys.Parse(ArchiveKeyFile.Read(Save(bytes)));
+        ArchiveKeys Read(byte[] bytes) => ArchiveKeys.Parse(ArchiveKeyFile.Read(Save(bytes), File.OpenRead));
 
         foreach (var (editor, save) in _editors)
         {

@@ -48,7 +48,7 @@ internal static class CertificateFiles
     {
         try
         {
-            using var reader = new StreamReader(file);
+            using var reader = new StreamReader(GivenFiles.OpenRead(file));
             var text = new StringBuilder();
             var block = new char[4096];
             while (text.Length <= BytesMax && reader.Read(block) is > 0 and var length)

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using KvStore.Archive;
 using KvStore.Archive.Stores;
+using KvStore.Grpc;
 using Serilog;
 
 namespace KvStore.Server;
@@ -36,7 +37,7 @@ internal sealed class ArchiveKeyWatch(ArchiveSettings settings, ILogger logger)
     {
         try
         {
-            var keys = ArchiveKeys.Parse(ArchiveKeyFile.Read(path));
+            var keys = ArchiveKeys.Parse(ArchiveKeyFile.Read(path, GivenFiles.OpenRead));
             if (!keys.Has(_keys.CurrentId))
             {
                 logger.Warn(

@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using System.Text;
 using KvStore.Archive;
 using KvStore.Archive.Stores;
+using KvStore.Grpc;
 using KvStore.Primitives;
 using static KvStore.Server.ServerOptions;
 
@@ -122,7 +123,7 @@ internal sealed record ArchiveSettings(ArchiveUrl Url, string? KeyFile, ArchiveK
     {
         try
         {
-            return ArchiveKeys.Parse(ArchiveKeyFile.Read(path));
+            return ArchiveKeys.Parse(ArchiveKeyFile.Read(path, GivenFiles.OpenRead));
         }
         catch (FormatException invalid)
         {

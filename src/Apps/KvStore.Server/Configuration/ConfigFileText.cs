@@ -1,3 +1,4 @@
+using KvStore.Grpc;
 using KvStore.Platform.Linux;
 
 namespace KvStore.Server;
@@ -28,10 +29,10 @@ internal static class ConfigFileText
         }
     }
 
-    /// <summary>Reads without asking for the length, because the file may be a pipe.</summary>
+    /// <summary>Reads without asking for the length, because the file may be an endless device.</summary>
     private static byte[] ReadBytes(string path, string flag)
     {
-        using var file = File.OpenRead(path);
+        using var file = GivenFiles.OpenRead(path);
         var bytes = new byte[BytesMax + 1];
         var length = file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
         return length <= BytesMax

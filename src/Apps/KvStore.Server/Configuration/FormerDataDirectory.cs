@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using KvStore.Grpc;
 
 namespace KvStore.Server;
 
@@ -15,7 +16,7 @@ internal static partial class FormerDataDirectory
     {
         if (HasData(dataDirectory))
             return;
-        var text = File.ReadAllText(configFile);
+        var text = GivenFiles.ReadAllText(configFile);
         var named = ValueOf(text, "data-dir") ?? (ValueOf(text, "name") ?? ServerOptions.NameFlag.Default) + ".etcd";
         // Version 0.1.1 read Latin-1 letters such as umlauts as U+FFFD. The file may have been saved as UTF-8 since.
         var lost = string.Concat(dataDirectory.Select(static letter => char.IsAscii(letter) ? letter : '\ufffd'));

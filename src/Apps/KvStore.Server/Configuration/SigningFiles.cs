@@ -1,4 +1,5 @@
 using KvStore.Api;
+using KvStore.Grpc;
 
 namespace KvStore.Server;
 
@@ -17,10 +18,10 @@ internal sealed record SigningFiles(string Method, string PublicKey, string Priv
     /// </summary>
     public string Fingerprint() => $"{Of(PublicKey)} {Of(PrivateKey)}";
 
-    private static byte[]? Read(string file) => file.Length > 0 ? File.ReadAllBytes(file) : null;
+    private static byte[]? Read(string file) => file.Length > 0 ? GivenFiles.ReadAllBytes(file) : null;
 
     private static string Of(string file) =>
         file.Length > 0
-            ? Convert.ToHexString(System.Security.Cryptography.SHA256.HashData(File.ReadAllBytes(file)))
+            ? Convert.ToHexString(System.Security.Cryptography.SHA256.HashData(GivenFiles.ReadAllBytes(file)))
             : "";
 }

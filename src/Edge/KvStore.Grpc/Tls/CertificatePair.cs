@@ -28,10 +28,10 @@ public static class CertificatePair
         SslCertificateTrust? accepted = null
     )
     {
-        var chain = ReadCertificates(File.ReadAllText(certificateFile));
+        var chain = ReadCertificates(GivenFiles.ReadAllText(certificateFile));
         var own = chain[0];
         chain.RemoveAt(0);
-        var key = File.ReadAllText(keyFile);
+        var key = GivenFiles.ReadAllText(keyFile);
         CheckKey(key);
         var context = own.GetKeyAlgorithm() switch
         {

@@ -1,8 +1,10 @@
+using System.IO.Pipes;
 using System.Net.Security;
 using System.Runtime.CompilerServices;
 using System.Security.Cryptography;
 using System.Security.Cryptography.Pkcs;
 using System.Security.Cryptography.X509Certificates;
+using System.Text;
 
 namespace KvStore.Grpc;
 
@@ -28,7 +30,7 @@ internal static class Ed25519Context
             throw new InvalidDataException("Ed25519 keys work on Linux only: use an RSA or ECDSA key");
         try
         {
-            var key = Open(keyFile);
+            var key = GivenFiles.IsKeptPipe(keyFile) ? OpenThroughPipe(keyFile) : Open(keyFile);
             var context = SslStreamCertificateContext.Create(
                 new Disguised(WithStandIn(own)),
                 chain,
@@ -45,6 +47,30 @@ internal static class Ed25519Context
         {
             throw new InvalidDataException($"cannot load the Ed25519 key: {unable.Message}", unable);
         }
+    }
+
+    /// <summary>OpenSSL reads the key from a path. A new pipe provides one, and keeps the key off the disk.</summary>
+    [System.Runtime.Versioning.SupportedOSPlatform("linux")]
+    private static SafeEvpPKeyHandle OpenThroughPipe(string keyFile)
+    {
+        using var writeEnd = new AnonymousPipeServerStream(PipeDirection.Out);
+        using var readEnd = writeEnd.ClientSafePipeHandle;
+        // Only the key is written, because a file that also has certificates may exceed the pipe's buffer.
+        writeEnd.Write(Encoding.ASCII.GetBytes(KeyBlockOf(GivenFiles.ReadAllText(keyFile))));
+        writeEnd.Close();
+        return Open($"/proc/self/fd/{readEnd.DangerousGetHandle()}");
+    }
+
+    private static string KeyBlockOf(ReadOnlySpan<char> pem)
+    {
+        while (PemEncoding.TryFind(pem, out var block))
+        {
+            if (pem[block.Label] is "PRIVATE KEY")
+                return $"{pem[block.Location]}\n";
+            pem = pem[block.Location.End..];
+        }
+
+        throw new CryptographicException("the file has no PRIVATE KEY block");
     }
 
 #if NET9_0_OR_GREATER

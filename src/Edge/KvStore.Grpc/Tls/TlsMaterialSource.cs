@@ -172,17 +172,13 @@ public sealed class TlsMaterialSource
     {
         try
         {
-            using var file = File.OpenHandle(
-                path,
-                FileMode.Open,
-                FileAccess.Read,
-                FileShare.ReadWrite | FileShare.Delete
-            );
-            return (File.GetLastWriteTimeUtc(file), RandomAccess.GetLength(file));
+            using var content = GivenFiles.OpenRead(path);
+            // The content of a pipe never changes.
+            return content is FileStream file ? (File.GetLastWriteTimeUtc(file.SafeFileHandle), file.Length) : default;
         }
-        catch (Exception away) when (away is IOException or UnauthorizedAccessException or NotSupportedException)
+        catch (Exception away) when (away is IOException or UnauthorizedAccessException)
         {
-            // A file that is missing while being replaced, or a pipe, which has no length, gets the default stamp.
+            // A file that is missing while being replaced gets the default stamp.
             return default;
         }
     }
@@ -192,7 +188,7 @@ public sealed class TlsMaterialSource
         var material = new TlsMaterial();
         if (_files.CaFile is { } caFile)
         {
-            var authorities = PemCertificates.Parse(File.ReadAllText(caFile));
+            var authorities = PemCertificates.Parse(GivenFiles.ReadAllText(caFile));
             if (authorities.Count == 0)
                 throw new InvalidDataException($"{caFile} contains no certificate");
             material = material with { Authorities = authorities, Trusted = TrustedCertificates.Of(authorities) };
@@ -222,7 +218,7 @@ public sealed class TlsMaterialSource
         {
             return new Revocations(
                 stamp,
-                RevocationList.Parse(File.ReadAllBytes(crlFile)),
+                RevocationList.Parse(GivenFiles.ReadAllBytes(crlFile)),
                 Failure: null,
                 IsUnread: false
             );

@@ -1,6 +1,7 @@
 using System.Globalization;
 using KvStore.Archive;
 using KvStore.Archive.Stores;
+using KvStore.Grpc;
 using KvStore.Platform;
 using KvStore.Primitives;
 
@@ -27,7 +28,7 @@ internal sealed class OpenedArchive : IDisposable
             call.Line.GetRequiredValue<string>("--archive-key-file") is var path
             && call.Line.IsGiven("--archive-key-file")
                 ? Read($"invalid --archive-key-file {GoText.Quote(path)}", () =>
-                    ArchiveKeys.Parse(ArchiveKeyFile.Read(GoText.ToUnicode(path)))
+                    ArchiveKeys.Parse(ArchiveKeyFile.Read(GoText.ToUnicode(path), GivenFiles.OpenRead))
                 )
                 : ArchiveKeys.None;
         _store = new ReadAheadStore(Url.Open(), call.Stopping);

@@ -164,7 +164,7 @@ internal sealed class Examination(Invocation call) : IDisposable
     {
         try
         {
-            return [.. PemCertificates.Parse(File.ReadAllText(file)).Select(Certificates.EndOf)];
+            return [.. PemCertificates.Parse(GivenFiles.ReadAllText(file)).Select(Certificates.EndOf)];
         }
         catch (Exception unreadable)
             when (unreadable is IOException or UnauthorizedAccessException or CryptographicException)

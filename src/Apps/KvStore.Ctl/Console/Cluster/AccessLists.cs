@@ -63,7 +63,7 @@ internal sealed class AccessLists(KvClient client)
 
     private static string? CommonName(string? file)
     {
-        using var certificate = file is null ? null : X509Certificate2.CreateFromPem(File.ReadAllText(file));
+        using var certificate = file is null ? null : X509Certificate2.CreateFromPem(GivenFiles.ReadAllText(file));
         return certificate?.GetNameInfo(X509NameType.SimpleName, forIssuer: false);
     }
 
