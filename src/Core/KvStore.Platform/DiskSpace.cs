@@ -5,6 +5,12 @@ public readonly record struct DiskSpace(long TotalBytes, long FreeBytes)
 {
     public static DiskSpace Unlimited => new(long.MaxValue, long.MaxValue);
 
+    /// <summary>How many files the disk can hold. Zero if its file system has no such limit.</summary>
+    public long TotalInodes { get; init; }
+
+    /// <summary>How many more files this process may create, if <see cref="TotalInodes"/> is not zero.</summary>
+    public long FreeInodes { get; init; }
+
     /// <summary>
     /// The one rule for the disk space of optional data that a member keeps for an absent follower or archive (ADR
     /// 0060): half of what would be free without that data, after a reserve for the member's own work or for the
@@ -21,7 +27,10 @@ public readonly record struct DiskSpace(long TotalBytes, long FreeBytes)
     {
         var free = FreeBytes + Math.Min(heldBytes, long.MaxValue - FreeBytes);
         var ownWork = (3 * logSegmentBytes) + (2 * storeFileBytes);
-        return Math.Max((free - Math.Max(ownWork, KubeletReserve(free))) / 2, 0);
+        // The kubelet's reserve always leaves 0.5 % of the disk. Otherwise a disk just above a threshold would have
+        // nothing to spare, and the shortest outage would leave a gap in the archive beside gigabytes of free space.
+        var forKubelet = Math.Min(KubeletReserve(free), free - (TotalBytes / 200));
+        return Math.Max((free - Math.Max(ownWork, forKubelet)) / 2, 0);
     }
 
     /// <summary>

@@ -63,6 +63,21 @@ public sealed class DiskSpaceTests
     }
 
     [Fact]
+    public void SpareBytes_OfADiskOf100Gigabytes_HoldAMinuteOfABusyClustersWrites()
+    {
+        const long BytesPerMinute = 60 * 4_000_000;
+        for (var free = Giga; free <= 20 * Giga; free += Giga / 100)
+        {
+            var spare = new DiskSpace(100 * Giga, free).SpareBytes(heldBytes: 0, 64 << 20, Giga / 10);
+            spare.Should().BeGreaterThan(BytesPerMinute, "{0} bytes are free", free);
+        }
+    }
+
+    [Fact]
+    public void SpareBytes_LeaveTheMemberWhatItsOwnWorkNeeds() =>
+        new DiskSpace(100 * Giga, 10 * Giga).SpareBytes(heldBytes: 0, 64 << 20, 5 * Giga).Should().Be(0);
+
+    [Fact]
     public void SpareBytes_OfAnUnlimitedDisk_DoNotOverflow() =>
         DiskSpace.Unlimited.SpareBytes(Giga, 64 << 20, Giga).Should().BeGreaterThan(long.MaxValue / 4);
 }

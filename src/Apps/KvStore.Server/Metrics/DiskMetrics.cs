@@ -26,6 +26,8 @@ internal sealed class DiskMetrics(IFileSystem files, IEnumerable<string> directo
     {
         Write("kvstore_disk_free_bytes", static disk => disk.FreeBytes);
         Write("kvstore_disk_size_bytes", static disk => disk.TotalBytes);
+        Write("kvstore_disk_free_inodes", static disk => disk.FreeInodes);
+        Write("kvstore_disk_inodes", static disk => disk.TotalInodes);
 
         void Write(string name, Func<DiskSpace, long> figure)
         {

@@ -166,6 +166,8 @@ public static class MetricTable
         new("kvstore_write_window_bytes", Gauge, "How much of its clients' writes this member lets into the log at once. Further writes wait for their turn."),
         new("kvstore_overload_refusals_total", Counter, "Calls that got `too many requests`, or were ended because their client was slow. The log has advice for each cause. Label: `cause`."),
         new("kvstore_disk_free_bytes", Gauge, "Space that the member may still use on the disk of --data-dir, and on that of --wal-dir. Label: `directory`."),
+        new("kvstore_disk_free_inodes", Gauge, "Files that the member may still create on that disk. Label: `directory`."),
+        new("kvstore_disk_inodes", Gauge, "Files that the disk can hold, or 0 if its file system has no limit. Label: `directory`."),
         new("kvstore_disk_size_bytes", Gauge, "Size of that disk. Label: `directory`."),
         new("kvstore_build_info", Gauge, "Always 1; the label `release` is the release of KvStore."),
         new("kvstore_certificate_expiration_timestamp_seconds", Gauge, "Unix time at which the first certificate of a certificate or CA file expires. Label: `file`."),

@@ -152,10 +152,12 @@ internal static class Libc
     /// <summary>The space of a path's file system; null with the error in errno. Only for 64-bit Linux.</summary>
     public static DiskSpace? SpaceOf(string path)
     {
-        // struct statvfs has 14 words. These are the positions of f_frsize, f_blocks and f_bavail.
+        // struct statvfs has 14 words. These are the positions of f_frsize, f_blocks, f_bavail, f_files and f_favail.
         const int BlockBytesAt = 1;
         const int BlocksAt = 2;
         const int AvailableBlocksAt = 4;
+        const int InodesAt = 5;
+        const int AvailableInodesAt = 7;
         var facts = new ulong[14];
         while (FileSystemFacts(path, ref facts[0]) != 0)
         {
@@ -164,7 +166,11 @@ internal static class Libc
         }
 
         long Bytes(int at) => long.CreateSaturating((UInt128)facts[at] * facts[BlockBytesAt]);
-        return new DiskSpace(Bytes(BlocksAt), Bytes(AvailableBlocksAt));
+        return new DiskSpace(Bytes(BlocksAt), Bytes(AvailableBlocksAt))
+        {
+            TotalInodes = long.CreateSaturating(facts[InodesAt]),
+            FreeInodes = long.CreateSaturating(facts[AvailableInodesAt]),
+        };
     }
 
     [DllImport("libc", EntryPoint = "statvfs", SetLastError = true)]
