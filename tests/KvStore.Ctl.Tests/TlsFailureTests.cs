@@ -42,6 +42,12 @@ public sealed class TlsFailureTests(TlsFailureTests.TlsMember member) : IClassFi
             .Should()
             .Contain("the server uses TLS; use https://");
 
+    [Fact]
+    public async Task Defrag_ThatCannotConnect_NamesTheCause() =>
+        (await UntilErrorsHaveAsync("use https://", "--endpoints", member.Server.Endpoint, "defrag"))
+            .Should()
+            .ContainAll("the server uses TLS", "Failed to defragment");
+
     /// <summary>The test checks an upper bound on connection attempts, so a slow machine cannot make it fail.</summary>
     [Fact]
     public async Task Get_WithoutACertificate_ConnectsOncePerBackOff()

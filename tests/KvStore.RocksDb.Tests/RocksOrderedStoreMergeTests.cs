@@ -116,6 +116,22 @@ public sealed class RocksOrderedStoreMergeTests : IDisposable
         Keys(store).Count.Should().Be(40);
     }
 
+    [Fact]
+    public void Merge_ThatMeetsADamagedFile_NamesTheCause()
+    {
+        var directory = _scratch.NewPath();
+        using var store = RocksOrderedStore.Open(directory, new RocksStoreOptions());
+        Fill(store, 10);
+        store.Flush();
+        var table = Directory.GetFiles(directory, "*.sst").Single();
+        using (var file = File.OpenHandle(table, FileMode.Open, FileAccess.Write, FileShare.ReadWrite))
+            RandomAccess.Write(file, "damage"u8, fileOffset: 10);
+        // A second table with the same keys makes the merge read the first table, instead of moving it.
+        Fill(store, 10);
+
+        Invoking(store.Merge).Should().Throw<StorageException>().WithMessage($"*checksum*{Path.GetFileName(table)}*");
+    }
+
     private static void Fill(RocksOrderedStore store, int values)
     {
         var prng = new Prng(1);

@@ -79,10 +79,11 @@ public static class KvStoreErrors
     private const string WithoutCopy =
         "take the snapshot from another member, or save the keys at once with \"kvctl export --output keys.jsonl\"";
 
-    public static readonly EtcdError NoSpaceForCopy = new(
-        GrpcCode.ResourceExhausted,
-        "kvstore: not enough disk space on this member to take a snapshot; " + WithoutCopy
-    );
+    public static EtcdError NoSpaceForCopy(string cause) =>
+        new(
+            GrpcCode.ResourceExhausted,
+            $"kvstore: not enough disk space on this member to take a snapshot ({cause}); {WithoutCopy}"
+        );
 
     public static EtcdError CopyFailed(string cause) =>
         new(
@@ -90,13 +91,11 @@ public static class KvStoreErrors
             $"kvstore: this member cannot copy its store to take a snapshot: {cause}; {WithoutCopy}"
         );
 
-    public static readonly EtcdError NoSpaceForMerge = new(
-        GrpcCode.ResourceExhausted,
-        "kvstore: not enough free disk space to defragment this member: it needs the size of the database files plus 192 MiB for the log"
-    );
+    public static EtcdError NoSpaceForMerge(string cause) =>
+        new(GrpcCode.ResourceExhausted, $"kvstore: not enough free disk space to defragment this member: {cause}");
 
-    /// <summary>The member's log gives the reason.</summary>
-    public static readonly EtcdError MergeFailed = new(GrpcCode.Internal, "kvstore: defragmenting this member failed");
+    public static EtcdError MergeFailed(string cause) =>
+        new(GrpcCode.Internal, $"kvstore: defragmenting this member failed: {cause}");
 
     /// <summary>
     /// Released clients search for these words to tell a prefix's rate limit from its size limit, so do not change

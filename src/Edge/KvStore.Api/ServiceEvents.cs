@@ -19,4 +19,7 @@ public sealed record ServiceEvents
 
     /// <summary>Called when a snapshot was sent, with its size and duration.</summary>
     public Action<long, TimeSpan>? OnSnapshotSent { get; init; }
+
+    /// <summary>Called with the cause when an authorized client does not get its whole snapshot.</summary>
+    public Action<string>? OnSnapshotFailed { get; init; }
 }

@@ -47,9 +47,9 @@ public sealed class DefragmentTests : IAsyncLifetime
     [Theory]
     [InlineData(
         StorageFailure.NoSpace,
-        "ResourceExhausted: kvstore: not enough free disk space to defragment this member: it needs the size of the database files plus 192 MiB for the log"
+        "ResourceExhausted: kvstore: not enough free disk space to defragment this member: the disk"
     )]
-    [InlineData(StorageFailure.Io, "Internal: kvstore: defragmenting this member failed")]
+    [InlineData(StorageFailure.Io, "Internal: kvstore: defragmenting this member failed: the disk")]
     public async Task Failure_OfTheMerge_IsSaid(StorageFailure failure, string status)
     {
         _host.Member.Merging = () => throw new StorageException(failure, "the disk");
@@ -61,10 +61,10 @@ public sealed class DefragmentTests : IAsyncLifetime
     [Fact]
     public async Task UnexpectedFailure_OfTheMerge_EndsOnlyItsCall()
     {
-        _host.Member.Merging = static () => throw new InvalidOperationException();
+        _host.Member.Merging = static () => throw new InvalidOperationException("a bug");
         (await _host.RefusalAsync("Maintenance/Defragment", new DefragmentRequest(), timeout: Timeouts.Shorter))
             .Should()
-            .Be("Internal: kvstore: defragmenting this member failed");
+            .Be("Internal: kvstore: defragmenting this member failed: a bug");
         _host.Member.Merging = static () => { };
         await DefragmentAsync();
     }

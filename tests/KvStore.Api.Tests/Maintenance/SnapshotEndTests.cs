@@ -1,3 +1,4 @@
+using KvStore.Platform;
 using KvStore.Protocol.Etcd;
 using KvStore.Simulation;
 
@@ -43,5 +44,30 @@ public sealed class SnapshotEndTests
             left = stream.Current.RemainingBytes;
         await stopped;
         left.Should().Be(0UL);
+    }
+
+    [Fact]
+    public async Task Snapshot_WhoseCopyFails_IsReportedWithTheCause()
+    {
+        var causes = new List<string>();
+        var options = new ApiOptions
+        {
+            Time = TimeProvider.System,
+            TickInterval = TimeSpan.FromMilliseconds(10),
+            Events = new() { OnSnapshotFailed = causes.Add },
+        };
+        var calls = new PendingCalls(options);
+        var node = new SingleNode(calls);
+        await using var host = await ApiHost.ServeAsync(node, calls, options);
+        await host.CallAsync<PutResponse>("KV/Put", KvServiceTests.Put("k", "v"));
+        node.Stores.BeforeCall = static call =>
+        {
+            if (call == StoreCall.Open)
+                throw new StorageException(StorageFailure.Io, "a bad sector");
+        };
+
+        await host.RefusalAsync("Maintenance/Snapshot", new SnapshotRequest());
+
+        causes.Should().ContainSingle().Which.Should().Contain("a bad sector");
     }
 }

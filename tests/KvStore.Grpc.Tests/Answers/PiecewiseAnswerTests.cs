@@ -28,6 +28,22 @@ public sealed class PiecewiseAnswerTests
         await client.UntilAnsweredAsync(1);
     }
 
+    [Fact]
+    public async Task Piece_ThatIsRefused_EndsTheCallWithItsStatus()
+    {
+        var ended = new TaskCompletionSource<GrpcStatus>(TaskCreationOptions.RunContinuationsAsynchronously);
+        EncodedAnswer answer = new RefusedAnswer { Body = new byte[PieceBytes], RestBytes = PieceBytes };
+        await using var host = await GrpcHost.StartAsync(
+            table => table.Unary(TestMethods.Fail, (_, _) => Task.FromResult(answer)),
+            new GrpcMiddlewareOptions { OnFinished = (_, status) => ended.SetResult(status) }
+        );
+        using var client = await Http2Wire.ConnectAsync(host.Port);
+
+        await client.SendAsync([.. Http2Wire.Hello, .. Http2Wire.Call(1, TestMethods.Fail.Path, [])]);
+
+        (await ended.Task).Code.Should().Be(StatusCode.Canceled);
+    }
+
     private static void AddAnswer(GrpcServiceTable table, EncodedAnswer answer)
     {
         Task WriteAsync(EncodedRequest request, IServerStreamWriter<EncodedAnswer> responses, ServerCallContext call) =>
@@ -37,6 +53,14 @@ public sealed class PiecewiseAnswerTests
         table.MapGrpcService([TestMethods.Repeat], () =>
             [ServerServiceDefinition.CreateBuilder().AddMethod(method, WriteAsync).Build()]
         );
+    }
+
+    private sealed class RefusedAnswer() : PiecewiseAnswer(PieceBytes)
+    {
+        protected internal override bool HasNext => true;
+
+        protected internal override ValueTask<ReadOnlyMemory<byte>> NextAsync() =>
+            throw new RpcException(Status.DefaultCancelled);
     }
 
     private sealed class WaitingAnswer(Task<ReadOnlyMemory<byte>> next) : PiecewiseAnswer(PieceBytes)

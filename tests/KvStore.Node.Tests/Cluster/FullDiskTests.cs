@@ -1,6 +1,5 @@
 using KvStore.Platform;
 using KvStore.Primitives;
-using KvStore.Protocol;
 using KvStore.Simulation;
 
 namespace KvStore.Node.Tests;
@@ -31,8 +30,8 @@ public sealed class FullDiskTests
         var refused = new StoreCopy();
         cluster
             .Await(member, member.Call((node, id) => node.TryAsk(id, new NodeRequest.CopyStore(refused))))
-            .Error.Should()
-            .Be(KvStoreErrors.NoSpaceForCopy);
+            .Error!.Text.Should()
+            .Match("kvstore: not enough disk space on this member to take a snapshot (?*); take the snapshot from *");
         member.Node!.TryAsk(RequestId.None, new NodeRequest.GiveBackCopy(refused)).Should().BeTrue();
         cluster.AwaitOk(member, member.Put("k", "2"));
         MakeSpace(member);

@@ -67,6 +67,7 @@ public sealed class UnreadableCopyTests : IDisposable
 
         failed.Errors.Should().ContainAll("cannot copy its store", "Input/output error");
         await cluster.Members[0].UntilLoggedAsync(Warning);
+        await cluster.Members[0].UntilLoggedAsync("failed to send database snapshot to client");
         await cluster.Ctl().SucceedAsync("put", "key", "value");
         File.Delete(Marker);
         await cluster.Ctl().SucceedAsync("snapshot", "save", _folder.Combine("backup"));

@@ -46,6 +46,8 @@ internal static class DefragCommand
             catch (GrpcException failed)
             {
                 failures++;
+                if (ErrorText.CauseOf(failed) is { } cause)
+                    call.Errors.Write($"{cause}\n");
                 var took = GoNumbers.Duration(Stopwatch.GetElapsedTime(started));
                 call.Errors.Write(
                     $"Failed to defragment etcd member[{endpoint}]. took {took}. ({ErrorText.Of(failed)})\n"

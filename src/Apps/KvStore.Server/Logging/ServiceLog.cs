@@ -31,6 +31,7 @@ internal static class ServiceLog
             OnSnapshotStarted = bytes => logger.Info("sending database snapshot to client", ("total-bytes", bytes)),
             OnSnapshotSent = (bytes, took) =>
                 logger.Info("successfully sent database snapshot to client", ("total-bytes", bytes), ("took", took)),
+            OnSnapshotFailed = cause => logger.Warn("failed to send database snapshot to client", ("error", cause)),
         };
     }
 

@@ -30,7 +30,7 @@ internal sealed class StoreCopies(NodeOptions options, StoreCatalog catalog, IRe
             copy.Failure = failed!.Message;
             var error =
                 failed.Failure == StorageFailure.NoSpace
-                    ? KvStoreErrors.NoSpaceForCopy
+                    ? KvStoreErrors.NoSpaceForCopy(failed.Message)
                     : KvStoreErrors.CopyFailed(failed.Message);
             replies.Complete(request, Reply.Refused(request, error));
             return;

@@ -70,7 +70,9 @@ internal sealed class StoreMerges(IKvNode node, PendingCalls calls)
         }
         catch (StorageException failed)
         {
-            return failed.Failure == StorageFailure.NoSpace ? KvStoreErrors.NoSpaceForMerge : KvStoreErrors.MergeFailed;
+            return failed.Failure == StorageFailure.NoSpace
+                ? KvStoreErrors.NoSpaceForMerge(failed.Message)
+                : KvStoreErrors.MergeFailed(failed.Message);
         }
         catch (ObjectDisposedException)
         {
@@ -78,10 +80,10 @@ internal sealed class StoreMerges(IKvNode node, PendingCalls calls)
             // error, or a received snapshot replaced the store.
             return null;
         }
-        catch (Exception)
+        catch (Exception failed)
         {
             // For example, out of memory. The thread must survive to serve later calls.
-            return KvStoreErrors.MergeFailed;
+            return KvStoreErrors.MergeFailed(failed.Message);
         }
     }
 }

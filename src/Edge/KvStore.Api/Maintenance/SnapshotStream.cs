@@ -28,6 +28,28 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
     public async Task AnswerAsync(GrpcCall call, IServerStreamWriter<SnapshotResponse> responses)
     {
         (await calls.Identity.CheckRootAsync(call).ConfigureAwait(false)).ThrowIfRefused();
+        try
+        {
+            await CopyAndSendAsync(call, responses).ConfigureAwait(false);
+        }
+        catch (Exception failed)
+        {
+            options.Events.OnSnapshotFailed?.Invoke(CauseOf(call, failed));
+            throw;
+        }
+    }
+
+    private static string CauseOf(GrpcCall call, Exception failed) =>
+        failed switch
+        {
+            RpcException refused => refused.Status.Detail,
+            _ when call.RemainingTime == TimeSpan.Zero => "the client's deadline has passed",
+            OperationCanceledException => "the client has cancelled the call, or its connection has ended",
+            _ => failed.Message,
+        };
+
+    private async Task CopyAndSendAsync(GrpcCall call, IServerStreamWriter<SnapshotResponse> responses)
+    {
         using var slot = await _slots.TakeAsync(call).ConfigureAwait(false);
         var copy = new StoreCopy();
         var started = options.Time.GetTimestamp();

@@ -198,6 +198,9 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     {
         if (exception is GrpcException grpc)
             return grpc.Status;
+        // A piecewise answer fails after its handler has returned, so Grpc.AspNetCore does not see its refusal.
+        if (exception is RpcException refused)
+            return StatusOf(refused.Status);
 
         var endedFromOutside =
             exception

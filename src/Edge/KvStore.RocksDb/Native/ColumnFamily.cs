@@ -136,7 +136,7 @@ internal sealed unsafe class ColumnFamily(DatabaseHandle database, nint pointer,
         if (database.BackgroundErrors > errors)
             throw new StorageException(
                 StorageFailure.Io,
-                "rocksdb: merging the files failed; see the file LOG in the store's directory"
+                $"merging the files failed: {database.DescribeBackgroundError()}"
             );
     }
 

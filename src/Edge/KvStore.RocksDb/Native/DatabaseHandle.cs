@@ -99,6 +99,20 @@ internal sealed unsafe class DatabaseHandle : RocksHandle
         ErrorString.ThrowIfSet(error);
     }
 
+    /// <summary>RocksDB's C API has no call for the error of a background job, but a flush returns it.</summary>
+    public string DescribeBackgroundError()
+    {
+        try
+        {
+            Flush();
+            return "see the file LOG in the store's directory";
+        }
+        catch (StorageException failed)
+        {
+            return failed.Message;
+        }
+    }
+
     /// <summary>Ends a running <see cref="ColumnFamily.Merge"/> and prevents new ones.</summary>
     public void EndMerges() => RocksDbNative.rocksdb_disable_manual_compaction(this);
 
