@@ -96,7 +96,8 @@ public sealed class RocksOrderedStore : IOrderedStore
     {
         get
         {
-            // A limit would only delay the full table that lets the merges begin.
+            // Merges begin only when the first memory table is full or flushed. Limiting writes before that would only
+            // delay them.
             if (!_isMerging)
                 return null;
             var memoryTables = Math.Max(
@@ -138,6 +139,13 @@ public sealed class RocksOrderedStore : IOrderedStore
         return File.Exists(Path.Combine(directory, "CURRENT"))
             ? Open(directory, new RocksStoreOptions { Compression = RocksCompression.None }, isReadOnly: true)
             : null;
+    }
+
+    /// <summary>Counts the table files of a store, which a running member may be changing.</summary>
+    public static (int Count, long Bytes) TableFilesIn(string directory)
+    {
+        var files = new DirectoryInfo(directory).GetFiles("*.sst");
+        return (files.Length, files.Sum(static file => file.Exists ? file.Length : 0));
     }
 
     public void Write(StoreBatch batch)
@@ -357,14 +365,13 @@ public sealed class RocksOrderedStore : IOrderedStore
 
     private static RocksOrderedStore Open(string directory, RocksStoreOptions options, bool isReadOnly)
     {
-        var files = new DirectoryInfo(directory).GetFiles("*.sst");
-        var fileBytes = files.Sum(static file => file.Exists ? file.Length : 0);
+        var (fileCount, fileBytes) = TableFilesIn(directory);
         options.SharedCache?.GrowFor(fileBytes);
         var layout = StoreDirectory.LayoutOf(directory) ?? options.Layout ?? StoreLayout.Split;
         var tables = TableSizes.For(fileBytes, options);
         var waiting = WaitingTables.For(tables.WriteBufferBytes, options.WaitingTablesMax, largeTables: 0);
         var sizes = new FamilySizes(layout, tables, waiting, options.WriteBufferBytes);
-        using var native = new OpenOptions(options, sizes, files.Length);
+        using var native = new OpenOptions(options, sizes, fileCount);
         return new RocksOrderedStore(DatabaseHandle.Open(native, directory, isReadOnly), sizes, directory, options);
     }
 

@@ -127,7 +127,7 @@ public sealed record RocksStoreOptions
 
     /// <summary>
     /// Disk space that a merge leaves for the member's growing log: two segments filled between two flushes, and one
-    /// started. <c>KvStoreErrors.NoSpaceForMerge</c> and the manual contain this number.
+    /// started. The manual contains this number.
     /// </summary>
     public long LogReserveBytes { get; init; } = 3 * (64L << 20);
 
@@ -137,6 +137,9 @@ public sealed record RocksStoreOptions
     /// <summary>Tests replace this function to simulate a full disk.</summary>
     public Func<string, long> FreeBytes { get; init; } =
         static directory => new OsFileSystem().SpaceOf(directory).FreeBytes;
+
+    /// <summary>The disk space for a copy of a store. While the copy merges tables, one level exists twice.</summary>
+    public long BytesToCopy(long storeBytes) => storeBytes + Math.Min(storeBytes, LevelBaseBytes);
 
     internal void Validate()
     {

@@ -38,15 +38,17 @@ public sealed class StoreLayoutTests : IDisposable
         (await HashAsync(converted)).Should().Be(hash);
         LayoutsIn(Data).Should().Equal(expected);
         await converted.TerminateAsync();
-        converted.Process.Errors.Should().Contain("converted the layout of the store");
+        converted.Process.Errors.Should().ContainAll("copied-uncompressed-bytes", "converted the layout of the store");
         converted.Start();
         await converted.UntilReadyAsync();
         Directory.Exists(Data + "/member/snap/db-3").Should().BeTrue("the flag converts only once");
     }
 
     /// <summary>The stores lie on a small tmpfs in the member's own mount namespace.</summary>
-    [Fact]
-    public async Task Conversion_WithoutRoom_IsRefused()
+    [Theory]
+    [InlineData(1)]
+    [InlineData(0, "check")]
+    public async Task Conversion_WithoutRoom_IsRefused_AndCheckWarnsOfIt(int exitCode, params string[] command)
     {
         const string OnSmallDisk = """cd "$0" && mount -t tmpfs -o size=4m none "$0" && cp -r . "$0" && exec "$@" """;
         var mounting = await ChildProcess.RunAsync("unshare", ["-rm", "mount", "-t", "tmpfs", "none", _folder.Path]);
@@ -56,13 +58,13 @@ public sealed class StoreLayoutTests : IDisposable
         using var cramped = member
             .With("--store-layout=split")
             .RunBy("unshare")
-            .Behind("-rm", "sh", "-c", OnSmallDisk, Data + "/member/snap", Checkout.Server);
+            .Behind(["-rm", "sh", "-c", OnSmallDisk, Data + "/member/snap", Checkout.Server, .. command]);
 
         cramped.Start();
         await cramped.Process.WaitForExitAsync(TimeSpan.FromMinutes(1));
 
-        cramped.Process.ExitCode.Should().Be(1);
-        cramped.Process.Errors.Should().Contain("make room or start without this flag");
+        cramped.Process.ExitCode.Should().Be(exitCode);
+        (cramped.Process.Output + cramped.Process.Errors).Should().Contain("make room or start without this flag");
     }
 
     [Fact]

@@ -13,9 +13,7 @@ internal static class RecoverySpace
     /// <summary>Says where space is missing, or returns null if there is enough.</summary>
     public static string? Lack(IFileSystem files, NodeOptions member, long storeBytes)
     {
-        // While the new store merges its tables, one level exists twice.
-        var mergeBytes = Math.Min(storeBytes, new RocksStoreOptions().LevelBaseBytes);
-        var dataBytes = storeBytes + mergeBytes + SmallFilesBytes;
+        var dataBytes = new RocksStoreOptions().BytesToCopy(storeBytes) + SmallFilesBytes;
         var logBytes = member.Wal.SegmentBytes;
         // A log with a directory of its own is written beside that directory, which may be on the same disk.
         var logParent = Path.GetDirectoryName(member.WalDirectory)!;

@@ -1,4 +1,5 @@
 using KvStore.Platform.Linux;
+using KvStore.RocksDb;
 
 namespace KvStore.Server;
 
@@ -42,6 +43,9 @@ internal static class CheckCommand
                 WriteUsage(output);
                 return;
             }
+
+            if (!RocksLibrary.TryLoad(out var failure))
+                throw new ConfigurationException(failure);
 
             // As systemd does, read the environment file as root, before switching to the user.
             var given = file is null ? variables : ReadVariables(file, report);

@@ -48,6 +48,9 @@ internal sealed class HostCheck(ServerOptions options, string? unitFile, CheckRe
                 report.Warn(
                     $"--data-dir: the member has a log, but no store in {used.StoreDirectory}, so a start may fail; is its disk mounted?"
                 );
+            // Only a warning: a start first removes the copy of an interrupted conversion, which may make room.
+            if (LayoutConversion.Obstacle(_files, used, options.StoreLayout) is { } obstacle)
+                report.Warn(obstacle);
         });
         return hasData;
     }

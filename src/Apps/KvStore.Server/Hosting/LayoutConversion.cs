@@ -18,13 +18,18 @@ internal sealed class LayoutConversion(ServerParts parts, NodeOptions node)
     private readonly RocksOrderedStoreProvider _stores = new(parts.Store);
     private readonly Stopwatch _sinceProgress = new();
 
+    /// <summary>Says why a start would refuse the conversion, or returns null. Changes nothing.</summary>
+    public static string? Obstacle(IFileSystem files, NodeOptions node, StoreLayout? wanted)
+    {
+        var stores = new RocksOrderedStoreProvider(new RocksStoreOptions());
+        if (StoreToConvert(files, stores, node, wanted) is not { } store)
+            return null;
+        return LackOfRoom(files, node, RocksOrderedStore.TableFilesIn(store).Bytes);
+    }
+
     public async Task RunIfAskedAsync(CancellationToken stop)
     {
-        if (parts.Options.StoreLayout is not { } wanted)
-            return;
-        if (StoppedMember.TryFind(parts.Files, _stores, node) is not { } store)
-            return;
-        if (_stores.LayoutOf(store) is not { } present || present == wanted)
+        if (StoreToConvert(parts.Files, _stores, node, parts.Options.StoreLayout) is null)
             return;
         await parts.Probes.StartAsync(Doing);
         var conversion = Task.Factory.StartNew(
@@ -34,6 +39,29 @@ internal sealed class LayoutConversion(ServerParts parts, NodeOptions node)
             TaskScheduler.Default
         );
         await parts.Probes.DuringAsync(conversion);
+    }
+
+    /// <summary>The directory of the member's store, if that has another layout than the wanted one.</summary>
+    private static string? StoreToConvert(
+        IFileSystem files,
+        RocksOrderedStoreProvider stores,
+        NodeOptions node,
+        StoreLayout? wanted
+    )
+    {
+        if (wanted is null || StoppedMember.TryFind(files, stores, node) is not { } store)
+            return null;
+        return stores.LayoutOf(store) is { } present && present != wanted ? store : null;
+    }
+
+    private static string? LackOfRoom(IFileSystem files, NodeOptions node, long storeBytes)
+    {
+        var needed = new RocksStoreOptions().BytesToCopy(storeBytes);
+        var free = files.SpaceOf(node.StoreDirectory).FreeBytes;
+        if (free >= needed)
+            return null;
+        return $"--store-layout: converting the store needs {needed} free bytes in {node.StoreDirectory}, which has {free}; "
+            + "the store is unchanged, so make room or start without this flag";
     }
 
     private void Convert(CancellationToken stop)
@@ -50,22 +78,15 @@ internal sealed class LayoutConversion(ServerParts parts, NodeOptions node)
 
     private void BeforeCopy(StoreSizes store)
     {
-        // While the copy merges its tables, one level exists twice.
-        var needed = store.TotalBytes + Math.Min(store.TotalBytes, parts.Store.LevelBaseBytes);
-        var free = parts.Files.SpaceOf(node.StoreDirectory).FreeBytes;
-        if (free < needed)
-            throw new StartException(
-                $"--store-layout: converting the store needs {needed} free bytes in {node.StoreDirectory}, which has {free}; "
-                    + "the store is unchanged, so make room or start without this flag"
-            );
+        if (LackOfRoom(parts.Files, node, store.TotalBytes) is { } lack)
+            throw new StartException(lack);
         parts.Logger.Info(Doing, ("files-bytes", store.TotalBytes));
-        _sinceProgress.Restart();
     }
 
     private void OnCopied(long bytes, CancellationToken stop)
     {
         stop.ThrowIfCancellationRequested();
-        if (_sinceProgress.Elapsed < _progressInterval)
+        if (_sinceProgress.IsRunning && _sinceProgress.Elapsed < _progressInterval)
             return;
         parts.Logger.Info(Doing, ("copied-uncompressed-bytes", bytes));
         _sinceProgress.Restart();
