@@ -120,7 +120,7 @@ public sealed class ProposalGroupsTests : IDisposable
     {
         const int count = 5_000;
         _node.OnGroup = null;
-        var groups = new ProposalGroups(_node, _calls);
+        var groups = new ProposalGroups(_node, _calls, static () => ThreadPool.PendingWorkItemCount);
         var replies = await Task.WhenAll(Enumerable.Range(0, count).Select(_ => Task.Run(() => Put(groups))));
         replies
             .Select(reply => reply.Revision.Value)

@@ -1,5 +1,7 @@
 using System.Collections;
+using KvStore.Grpc.Server;
 using KvStore.Platform.Linux;
+using KvStore.RocksDb;
 
 namespace KvStore.Server;
 
@@ -8,6 +10,7 @@ internal static class Program
 {
     public static async Task<int> Main(string[] arguments)
     {
+        Processors.LimitRuntimePools();
         ProcessVariables.EnsureHome();
         ProcessVariables.ForgetTerminal();
         ProcessSignals.Prepare();
@@ -39,6 +42,8 @@ internal static class Program
             }
 
             var options = ServerOptionsReader.Read(Settings.Join(commandLine, Environment()));
+            if (!RocksLibrary.TryLoad(out var failure))
+                throw new ConfigurationException(failure);
             var code = stop.Finish(await MemberProcess.RunAsync(options, stop));
             // After a failed start, a store may still be open. Its threads would keep the process alive.
             if (code != 0)

@@ -1,3 +1,4 @@
+using KvStore.Grpc.Server;
 using KvStore.Node;
 using KvStore.Primitives;
 using KvStore.StateMachine;
@@ -56,10 +57,13 @@ public sealed record ApiOptions
     /// How many client reads may block on the disk at once. The pool has one thread per core, and ThreadPoolGuard adds
     /// 64 when all block, so 16 remain for other work.
     /// </summary>
-    public int DiskReadsMax { get; init; } = Environment.ProcessorCount + 48;
+    public int DiskReadsMax { get; init; } = Processors.Count + 48;
 
     /// <summary>How many large lists a busy member runs at once (<see cref="ListPermit"/>).</summary>
-    public int ListsMax { get; init; } = 8 * Environment.ProcessorCount;
+    public int ListsMax { get; init; } = 8 * Processors.Count;
+
+    /// <summary>How many work items wait in the thread pool. Tests replace this, because they share one pool.</summary>
+    internal Func<long> WaitingWork { get; init; } = static () => ThreadPool.PendingWorkItemCount;
 
     /// <summary>--write-window-floor-bytes: see <see cref="WriteWindow"/>.</summary>
     public long WindowFloorBytes { get; init; } = WriteWindow.FloorBytesDefault;

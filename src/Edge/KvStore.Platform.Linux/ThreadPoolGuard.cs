@@ -222,7 +222,7 @@ public sealed class ThreadPoolGuard : IDisposable
     private void TakeBack()
     {
         ThreadPool.SetMinThreads(_ownWorkers, _ports);
-        ThreadPool.SetMaxThreads(Math.Max(_ownWorkers, Environment.ProcessorCount), _portsMax);
+        ThreadPool.SetMaxThreads(_ownWorkers, _portsMax);
         ThreadPool.SetMaxThreads(_workersMax, _portsMax);
     }
 

@@ -52,7 +52,9 @@ public sealed class UnknownOutcomeTests
     [Fact]
     public async Task Failure_AfterTheProposal_IsUnavailable()
     {
-        await using var host = await ApiHost.StartAsync();
+        // Beside a busy pool, another thread would propose the put in a group, and the call would time out instead.
+        var options = new ApiOptions { Time = TimeProvider.System, WaitingWork = static () => 0 };
+        await using var host = await ApiHost.StartAsync(options);
         host.Member.AtNextProposal = static () => throw new InsufficientMemoryException();
         (await host.RefusalAsync("KV/Put", KvServiceTests.Put("k", "v")))
             .Should()

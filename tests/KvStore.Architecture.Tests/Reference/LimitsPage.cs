@@ -94,8 +94,8 @@ internal static class LimitsPage
                 Time(_api.RequestTimeout * QueuedWrite.TimeoutShare)
             ),
             (
-                $"Lists above {Bytes(Constant("Api.ListPermit.BytesMin"))} that a busy member runs at once, for each processor; further ones wait",
-                Count(_api.ListsMax / Environment.ProcessorCount)
+                $"Lists above {Bytes(Constant("Api.ListPermit.BytesMin"))} that a busy member runs at once, for each [processor](memory.md#processors); further ones wait",
+                Count(_api.ListsMax / Processors.Count)
             ),
             ("Snapshots that clients read from one member at once", Count(_node.StoreCopiesMax)),
         ];

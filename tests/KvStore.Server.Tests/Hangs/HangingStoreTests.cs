@@ -40,7 +40,7 @@ public sealed class HangingStoreTests
             .Range(0, Environment.ProcessorCount + 400)
             .Select(i => ReadAsync(channel, ColdKeys.Name(i % Keys), isStream: i % 4 == 0))
             .ToArray();
-        await disk.UntilHeldAsync(Environment.ProcessorCount + 48);
+        await disk.UntilHeldAsync(Math.Min(Environment.ProcessorCount, LargeHostTests.ProcessorsMax) + 48);
 
         await channel.PutAsync("fresh", "in memory", Timeouts.Shortest);
         (await channel.GetAsync("fresh", Timeouts.Shortest)).Kvs.Single().Value.ToStringUtf8().Should().Be("in memory");

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using KvStore.Grpc.Server;
 using KvStore.Platform;
 using KvStore.Platform.Linux;
 using Serilog;
@@ -41,7 +42,8 @@ internal static class MemberProcess
             ("block-cache-bytes", options.Memory.BlockCacheBytes),
             ("write-buffer-bytes", options.Memory.WriteBufferBytes),
             ("memory-bytes", options.Memory.Bytes),
-            ("key-bytes-max", options.Memory.KeyBytes)
+            ("key-bytes-max", options.Memory.KeyBytes),
+            ("processors", Processors.Count)
         );
 
         var ending = new TaskCompletionSource<int>(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -54,11 +54,13 @@ internal static class Listeners
                 foreach (var shared in ByAddress(options.Urls))
                     Bind(kestrel, shared, options.Flag, limits, options.Tls);
             });
-        // Handle peer messages on the socket's thread: reading one and posting it to a node thread costs less than
-        // switching threads. For clients, the switch pays off: the answers of many calls share one write.
+        // Handle a peer's message on the thread that has read it. Posting it to a lane costs less than switching
+        // threads, and a heartbeat must not wait in the thread pool. For clients, the switch pays off: the answers of
+        // many calls share one write.
         builder.Services.Configure<SocketTransportOptions>(sockets =>
         {
             sockets.UnsafePreferInlineScheduling = options.IsForPeers;
+            sockets.IOQueueCount = Math.Min(sockets.IOQueueCount, Processors.Count);
             if (limits.Memory is not null)
             {
                 // The memory budget does not count these buffers, so they shrink with it, like the stream window.

@@ -69,9 +69,7 @@ internal sealed class MemberMemory
     /// </summary>
     public static void LimitHeaps(MemoryBudget budget)
     {
-        NativeHeap.KeepSmall(
-            arenas: (int)Math.Clamp(budget.Bytes / MemoryBudget.BytesMin, 1, 2 * Environment.ProcessorCount)
-        );
+        NativeHeap.KeepSmall(arenas: (int)Math.Clamp(budget.Bytes / MemoryBudget.BytesMin, 1, 2 * Processors.Count));
         if (!budget.IsLimited)
             return;
         AppContext.SetData("GCHeapHardLimit", (ulong)budget.HeapBytesMax);

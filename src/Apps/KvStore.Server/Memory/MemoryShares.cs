@@ -36,7 +36,7 @@ internal static class MemoryShares
             WriteBuffersMax = budget.WriteBuffers,
             // Files are cleaned early if their deletion marks take a hundredth of the budget.
             MarkWordsMax = Part(int.MaxValue, budget.Bytes / 8192),
-            MergesMax = budget.MergeThreads(Environment.ProcessorCount),
+            MergesMax = budget.MergeThreads(Processors.Count),
             FirstTableBytes = FirstTableBytes,
             // Limit RocksDB's level-0 tables, which await a merge: a merge and some scans may hold a 1.5 MiB value in
             // memory for each such table.
@@ -175,8 +175,9 @@ internal static class MemoryShares
         (budget.WorkBytes / 2) + (Math.Max(budget.KeyBytes - keyBytes, 0) / 4 * 3);
 
     /// <summary>
-    /// The streams of one connection. They fill three quarters of the memory that clients have when the keys use their
-    /// whole share. So a client that opens calls without end has to wait before its connection is closed for its size.
+    /// The most streams of one connection. They fill three quarters of the memory that clients have when the keys use
+    /// their whole share. So a client that keeps opening calls reaches this limit, and waits, before the member would
+    /// close its connection for using too much memory.
     /// </summary>
     public static int Streams(this MemoryBudget budget)
     {

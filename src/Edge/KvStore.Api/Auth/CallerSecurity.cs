@@ -1,3 +1,4 @@
+using KvStore.Grpc.Server;
 using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.StateMachine;
@@ -28,10 +29,10 @@ public sealed record CallerSecurity
     public int PasswordBytesMin { get; init; }
 
     /// <summary>
-    /// How many passwords are hashed or checked at the same time. etcd uses all processors, so with fewer, a fleet
-    /// that logs in within its timeout there would not do so here.
+    /// How many passwords are hashed or checked at the same time. No processor is kept free for other calls, because
+    /// etcd keeps none free, and a fleet of clients must log in as quickly as it does there.
     /// </summary>
-    public int PasswordsAtOnceMax { get; init; } = Environment.ProcessorCount;
+    public int PasswordsAtOnceMax { get; init; } = Processors.Count;
 
     /// <summary>
     /// Called when a login is refused, with the user (empty if not known) and the reason. It never gets a password or a

@@ -50,13 +50,9 @@ internal sealed class ProposalGroups(
     private volatile bool _hasUnsent;
 
     /// <summary>Uses .NET's thread pool, whose global queue is where Kestrel's requests wait.</summary>
-    public ProposalGroups(IKvNode node, PendingCalls calls)
-        : this(
-            node,
-            calls,
-            static () => ThreadPool.PendingWorkItemCount,
-            static work => ThreadPool.UnsafeQueueUserWorkItem(work, preferLocal: false)
-        ) { }
+    public ProposalGroups(IKvNode node, PendingCalls calls, Func<long> waitingWork)
+        : this(node, calls, waitingWork, static work => ThreadPool.UnsafeQueueUserWorkItem(work, preferLocal: false))
+    { }
 
     /// <summary>The proposal's request must already be in <see cref="PendingCalls"/>.</summary>
     public void Propose(in Proposal proposal)

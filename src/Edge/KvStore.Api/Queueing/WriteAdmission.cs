@@ -11,7 +11,7 @@ namespace KvStore.Api;
 internal sealed class WriteAdmission(IKvNode node, PendingCalls calls, ApiOptions options) : IThreadPoolWorkItem
 {
     private readonly Lock _lock = new();
-    private readonly ProposalGroups _proposals = new(node, calls);
+    private readonly ProposalGroups _proposals = new(node, calls, options.WaitingWork);
     private readonly WriteQueue _queue = new(
         new WriteWindow(options.WindowFloorBytes, options.Memory.WindowBytesMax),
         options.Memory.QueueBytesMax,
@@ -171,7 +171,10 @@ internal sealed class WriteAdmission(IKvNode node, PendingCalls calls, ApiOption
         _isReleasing = true;
     }
 
-    /// <summary>Call this under the lock. The log may be empty by then, so that no reply releases the writes.</summary>
+    /// <summary>
+    /// Releases waiting writes when the pace allows them again. A timer is needed because the log may be empty by then,
+    /// so that no reply would release them. Call this under the lock.
+    /// </summary>
     private async Task ReleaseAfterAsync(TimeSpan delay)
     {
         // A timer counts whole milliseconds, and rounds down.
@@ -187,7 +190,8 @@ internal sealed class WriteAdmission(IKvNode node, PendingCalls calls, ApiOption
         var admitted = new List<Proposal>(turns.Count);
         foreach (var turn in turns.Where(static turn => !turn.IsLate))
         {
-            // The wait behind other writes must not turn into a timeout in the log, whose outcome would be unknown.
+            // A write that has waited behind others gets a new timeout. Otherwise it could time out in the log, and its
+            // caller would not know the outcome.
             if (calls.TryEndWait(turn.Proposal.Id, restartsTimeout: turn.WasBehindOthers))
                 admitted.Add(turn.Proposal);
             else

@@ -4,7 +4,7 @@ namespace KvStore.Grpc.Server;
 /// Counts the calls of one connection that wait for a thread. The web server queues a call when its headers are read,
 /// in a queue that all connections share. Clients that open and reset calls as fast as possible (CVE-2023-44487) would
 /// fill this queue. In a test, thirty such connections delayed another client by 12 s and used 900 MiB. So nothing more
-/// is read from a connection while too many of its calls wait; TCP then slows the client down. Heartbeats of other
+/// is read from a connection while too many of its calls wait; TCP then slows the client down. Entries from other
 /// members wait in the same queue. So while that queue is long, a connection adds only a few calls at a time.
 /// </summary>
 /// <remarks>One reader counts opened calls and waits. Any thread reports started calls.</remarks>
@@ -52,7 +52,7 @@ internal sealed class CallBacklog(int max, TimeProvider time)
         _opened++;
         // Counting the pool's work items locks the queue of each thread, so only some calls do it.
         if (_opened % FewCalls == 0 && Waiting >= FewCalls)
-            _mustYield = PendingWork() > CongestedItems * Environment.ProcessorCount;
+            _mustYield = PendingWork() > CongestedItems * Processors.Count;
         Memory?.OnOpened(_unended++);
     }
 
