@@ -5,7 +5,8 @@ internal class ManagedHeap
 {
     /// <summary>
     /// The largest heap that gets blocking collections: the heap of a 1 GiB memory budget. Such a collection took 0.4 s
-    /// after connections had used 490 MiB, so on a larger heap it could outlast an election timeout.
+    /// after connections had used 490 MiB, so on a larger heap it could outlast an election timeout. This isn't ideal:
+    /// the collection takes longer if those connections are still open, or under a CPU limit (ADR 0081).
     /// </summary>
     public const long StoppedBytesMax = 640L << 20;
 
@@ -31,8 +32,19 @@ internal class ManagedHeap
     }
 
     /// <summary>Changes when a collection of the whole heap has ended.</summary>
-    public virtual long LastCollection =>
-        Math.Max(GC.GetGCMemoryInfo(GCKind.Background).Index, GC.GetGCMemoryInfo(GCKind.FullBlocking).Index);
+    public virtual long LastCollection => LastFullCollection().Index;
+
+    /// <summary>What survived the last collection of the whole heap, without large and pinned arrays.</summary>
+    public virtual long SmallObjectBytes
+    {
+        get
+        {
+            var bytes = 0L;
+            foreach (var generation in LastFullCollection().GenerationInfo[..(GC.MaxGeneration + 1)])
+                bytes += generation.SizeAfterBytes - generation.FragmentationAfterBytes;
+            return bytes;
+        }
+    }
 
     /// <summary>Starts a non-blocking collection, unless one is already running.</summary>
     public virtual void CollectInBackground() =>
@@ -50,5 +62,12 @@ internal class ManagedHeap
         var paused = GC.GetTotalPauseDuration();
         GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
         return GC.GetTotalPauseDuration() - paused;
+    }
+
+    private static GCMemoryInfo LastFullCollection()
+    {
+        var background = GC.GetGCMemoryInfo(GCKind.Background);
+        var blocking = GC.GetGCMemoryInfo(GCKind.FullBlocking);
+        return background.Index > blocking.Index ? background : blocking;
     }
 }

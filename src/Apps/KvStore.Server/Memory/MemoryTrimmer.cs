@@ -44,11 +44,11 @@ internal sealed class MemoryTrimmer(ConnectionLimit clients, MemberMemory memory
                 if (_quiet.HasBegun(GC.GetTotalAllocatedBytes()))
                 {
                     memory.Cache.Clear();
-                    Trim("freed memory after a load");
+                    await TrimAsync("freed memory after a load", stopping);
                 }
                 else if (AreClientsGone())
                 {
-                    Trim("freed memory after many clients disconnected");
+                    await TrimAsync("freed memory after many clients disconnected", stopping);
                 }
             }
         }
@@ -86,16 +86,13 @@ internal sealed class MemoryTrimmer(ConnectionLimit clients, MemberMemory memory
         return true;
     }
 
-    private void Trim(string message)
+    private async Task TrimAsync(string message, CancellationToken stopping)
     {
         _peakOpen = 0;
         var started = Stopwatch.GetTimestamp();
         var before = Environment.WorkingSet;
         memory.Clients.Trim();
-        if (_heap.UsedBytes <= ManagedHeap.StoppedBytesMax)
-            _heap.Compact();
-        else
-            _heap.CollectInBackground();
+        await IdleCollection.RunAsync(_heap, stopping);
         NativeHeap.Trim();
         logger.Info(
             message,
