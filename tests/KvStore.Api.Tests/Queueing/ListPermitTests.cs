@@ -59,6 +59,20 @@ public sealed class ListPermitTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Top_CountsTheWaitOfAList_AsQueue_NotAsAnswer()
+    {
+        var next = await QueueListAsync();
+        _time.Advance(TimeSpan.FromSeconds(2));
+        await next;
+
+        var waited = await _host.SlowCallAsync(static call => call.Method == "Range");
+
+        // The permit is returned at some point within the two seconds.
+        waited.QueueMicros.Should().BePositive();
+        (waited.QueueMicros + waited.AnswerMicros).Should().BeLessThanOrEqualTo(2_000_000);
+    }
+
+    [Fact]
     public async Task SmallPage_DoesNotWait()
     {
         var page = await _host.CallAsync<RangeResponse>("KV/Range", new RangeRequest(_list) { Limit = 20 });

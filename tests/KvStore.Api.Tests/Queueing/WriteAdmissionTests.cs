@@ -282,6 +282,21 @@ public sealed class WriteAdmissionTests : IAsyncLifetime
         await Task.WhenAll(bulk);
     }
 
+    [Fact]
+    public async Task Top_CountsTheWaitForATurn_AsQueue_NotAsConsensus()
+    {
+        var queued = await QueueAsync(_quiet, "KV/Put", Put("queued", BulkBytes));
+        _time.Advance(TimeSpan.FromSeconds(2));
+        _host.Member.Release();
+        await queued;
+
+        var waited = await _host.SlowCallAsync(static call => call.Key.ToStringUtf8() == "queued");
+        var admitted = await _host.SlowCallAsync(static call => call.Key.ToStringUtf8() == "first");
+
+        (waited.QueueMicros, waited.ConsensusMicros).Should().Be((2_000_000, 0));
+        (admitted.QueueMicros, admitted.ConsensusMicros).Should().Be((0, 2_000_000));
+    }
+
     private static PutRequest Put(string key, int bytes) => KvServiceTests.Put(key, new string('v', bytes));
 
     /// <summary>Wraps an operation in a transaction whose condition on the key is always true in these tests.</summary>

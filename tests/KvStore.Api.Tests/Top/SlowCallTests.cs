@@ -58,6 +58,23 @@ public sealed class SlowCallTests
     }
 
     [Fact]
+    public void Command_ThatIsRefusedInTheQueue_SpentAllItsTimeThere()
+    {
+        var clock = new StageClock(_time);
+        var call = new PendingCall(RequestId.None, After(0), deadline: 0)
+        {
+            IsCommand = true,
+            WaitsSince = default(Instant),
+        };
+        var ended = After(700);
+        clock.OnSynced(TimeSpan.FromMicroseconds(100));
+
+        var stages = clock.Divide(call.Started, clock.OnReplied(default, call), ended);
+
+        stages.Should().Be(new SlowCall { ReceiveMicros = 700, QueueMicros = 700 });
+    }
+
+    [Fact]
     public void Slowest_OfRandomCalls_AreThoseOfAFullList()
     {
         var slowest = new SlowestCalls(_time);

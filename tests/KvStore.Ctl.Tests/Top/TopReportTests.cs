@@ -38,6 +38,15 @@ public sealed class TopReportTests
             .Match<TopLine>(line => line.Bytes == 300 && !line.Growth.HasValue);
     }
 
+    [Fact]
+    public void Queue_ThatTheMemberSendsAsPartOfReceive_IsCountedOnce()
+    {
+        var slow = new TopCall("m1", new SlowCall { ReceiveMicros = 100, QueueMicros = 70 });
+
+        TopCall.StageNames.Zip(slow.StageMicros).Should().StartWith([("receive", 30L), ("queue", 70L)]);
+        slow.Micros.Should().Be(100);
+    }
+
     [Theory]
     [InlineData(false, 0)]
     [InlineData(true, 100)]

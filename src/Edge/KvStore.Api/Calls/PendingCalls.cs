@@ -97,8 +97,11 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
     /// Notes that a command's turn has come. False if its call has ended meanwhile. The command must then stay out of
     /// the log, because its caller may have been told that it had no effect.
     /// </summary>
-    internal bool TryEndWait(RequestId request, bool restartsTimeout) =>
-        StripeOf(request).TryEndWait(request, restartsTimeout ? DeadlineFrom(_options.Time.GetTimestamp()) : null);
+    internal bool TryEndWait(RequestId request, bool restartsTimeout)
+    {
+        var now = _options.Time.GetTimestamp();
+        return StripeOf(request).TryEndWait(request, now, restartsTimeout ? DeadlineFrom(now) : null);
+    }
 
     public void Prolong(RequestId request)
     {
@@ -252,13 +255,14 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
             }
         }
 
-        public bool TryEndWait(RequestId request, long? newDeadline)
+        public bool TryEndWait(RequestId request, long now, long? newDeadline)
         {
             lock (_lock)
             {
                 if (!_calls.TryGetValue(request, out var call))
                     return false;
                 call.WaitsSince = null;
+                call.Asked = now;
                 call.Deadline = newDeadline ?? call.Deadline;
                 return true;
             }
@@ -299,7 +303,10 @@ internal sealed class PendingCall(RequestId request, long started, long deadline
     /// <summary>Since when the command waits for its turn; null once it may be in the log.</summary>
     public Instant? WaitsSince { get; set; }
 
-    public long Started => started;
+    public long Started { get; } = started;
+
+    /// <summary>When the request was passed to the node, after any wait for its turn.</summary>
+    public long Asked { get; set; } = started;
 
     public EtcdCall? ClientCall { get; init; }
 
@@ -310,7 +317,7 @@ internal sealed class PendingCall(RequestId request, long started, long deadline
     public void Complete(in Reply reply, StageClock? stages)
     {
         if (ClientCall is { } call && stages is not null)
-            call.Timestamps = stages.OnReplied(call.Timestamps, Started, IsCommand);
+            call.Timestamps = stages.OnReplied(call.Timestamps, this);
         // Count the response's memory now, because the next batch may be applied before the handler runs.
         if (IsCommand)
             ClientCall?.HoldCommandAnswer(reply.Body.Length);

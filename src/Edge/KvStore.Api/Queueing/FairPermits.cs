@@ -50,7 +50,10 @@ internal sealed class FairPermits(int count, Overload cause, ApiOptions options)
     public ValueTask<EtcdError?> TakeAsync(EtcdCall call, long cost) =>
         ThreadPool.PendingWorkItemCount == 0 && TryTake() ? default : WaitAsync(call, cost);
 
-    /// <summary>The user of an unread request is still unknown, so its client is an address.</summary>
+    /// <summary>
+    /// Waits for a permit for a request that is not read yet. Its user is still unknown, so only the address identifies
+    /// the client.
+    /// </summary>
     public async ValueTask<bool> TryTakeAsync(HttpContext http, long bytes, CancellationToken cancellationToken)
     {
         var waiter = Enqueue(EtcdCall.FlowOf(http.Connection, user: ""), bytes, timeout: null, requestBytes: 0);
@@ -90,8 +93,10 @@ internal sealed class FairPermits(int count, Overload cause, ApiOptions options)
 
     private async ValueTask<EtcdError?> WaitAsync(EtcdCall call, long cost)
     {
+        var started = options.Time.GetTimestamp();
         var waiter = Enqueue(call.Flow, cost, call.RemainingTime, call.Request.Length);
         var error = await WaitAsync(waiter, call.CancellationToken).ConfigureAwait(false);
+        call.Timestamps = call.Timestamps.WithQueueTime(options.Time.GetTimestamp() - started);
         return error == EtcdErrors.CallerCanceled ? call.CancellationError : error;
     }
 

@@ -48,15 +48,25 @@ public sealed class StageClock(TimeProvider time)
         }
     }
 
+    internal CallTimestamps OnReplied(CallTimestamps earlier, PendingCall call)
+    {
+        // A command that ends without its turn has spent all its time in the queue.
+        var asked = call.WaitsSince is null ? call.Asked : time.GetTimestamp();
+        return OnReplied(earlier.WithQueueTime(asked - call.Started), asked, call.IsCommand);
+    }
+
     internal CallTimestamps OnReplied(CallTimestamps earlier, long asked, bool isCommand)
     {
         var now = time.GetTimestamp();
         var batch = Volatile.Read(ref _batchBegan);
         // For a command, all earlier time counts as the preparation stage: a login, for example, first reads and then
-        // slowly checks the password.
-        var firstAsked = isCommand || earlier.Asked == 0 ? asked : earlier.Asked;
+        // slowly checks the password. A wait in a queue between two reads counts as if it had come before the first.
+        var firstAsked = isCommand || earlier.Asked == 0 ? asked : earlier.Asked + earlier.QueuedAfter;
         var applying = batch == 0 ? now : batch;
-        return new CallTimestamps(firstAsked, isCommand ? applying : 0, now);
+        return new CallTimestamps(firstAsked, isCommand ? applying : 0, now)
+        {
+            QueuedBefore = earlier.QueuedBefore + earlier.QueuedAfter,
+        };
     }
 
     internal SlowCall Divide(long arrived, CallTimestamps timestamps, long ended)
@@ -66,13 +76,16 @@ public sealed class StageClock(TimeProvider time)
         var replied = Math.Clamp(timestamps.Replied, asked, ended);
         var applying = timestamps.Applying == 0 ? replied : Math.Clamp(timestamps.Applying, asked, replied);
         var synced = asked + (timestamps.Applying == 0 ? 0 : SyncTime(asked, applying));
+        var queuedBefore = Math.Min(timestamps.QueuedBefore, asked - arrived);
+        var queuedAfter = Math.Min(timestamps.QueuedAfter, ended - replied);
         return new SlowCall
         {
-            ReceiveMicros = Micros(arrived, asked),
+            ReceiveMicros = Micros(arrived, asked + queuedAfter),
+            QueueMicros = Micros(0, queuedBefore + queuedAfter),
             DiskMicros = Micros(asked, synced),
             ConsensusMicros = Micros(synced, applying),
             ApplyMicros = Micros(applying, replied),
-            AnswerMicros = Micros(replied, ended),
+            AnswerMicros = Micros(replied + queuedAfter, ended),
         };
     }
 

@@ -155,10 +155,17 @@ internal sealed record TopWaiting(string Member, WaitingRow Row);
 /// <summary>A slow call, with the name of the member that served it.</summary>
 internal sealed record TopCall(string Member, SlowCall Call)
 {
-    public static readonly string[] StageNames = ["receive", "disk", "consensus", "apply", "answer"];
+    public static readonly string[] StageNames = ["receive", "queue", "disk", "consensus", "apply", "answer"];
 
     public long[] StageMicros =>
-        [Call.ReceiveMicros, Call.DiskMicros, Call.ConsensusMicros, Call.ApplyMicros, Call.AnswerMicros];
+        [
+            Call.ReceiveMicros - Call.QueueMicros,
+            Call.QueueMicros,
+            Call.DiskMicros,
+            Call.ConsensusMicros,
+            Call.ApplyMicros,
+            Call.AnswerMicros,
+        ];
 
     public long Micros => StageMicros.Sum();
 }
