@@ -87,6 +87,7 @@ internal static class Program
     {
         var output = environment.Output;
         var errors = environment.Errors;
+        Invocation? started = null;
         try
         {
             if (words is [Completer.Word or Completer.BareWord, ..])
@@ -112,6 +113,7 @@ internal static class Program
                 line = Variables.AddTo(line, CommandTree.Root, words, environment.Variables, errors);
             SystemLimits.CheckCommand(line, environment.HostSystem);
             CommandChecks.Check(line, environment.Variables, hasFormatFlag);
+            SystemLimits.CheckLibrary(line);
             var needsCluster = command.NeedsCluster && !command.FileFlags.Any(line.IsGiven);
             var discovered = needsCluster ? await MeetClusterAsync(line, environment, stopping) : null;
             using var call = new Invocation
@@ -120,7 +122,9 @@ internal static class Program
                 Environment = environment,
                 Stopping = stopping,
                 Discovered = discovered,
+                MayChangeData = CommandChecks.MayChangeData(line),
             };
+            started = call;
             await command.Run(call);
             return ExitCode.Success;
         }
@@ -136,6 +140,14 @@ internal static class Program
         catch (GrpcException) when (stopping.IsCancellationRequested)
         {
             return ExitCode.Interrupted;
+        }
+        catch (Exception failed) when (failed.GetBaseException() is OutOfMemoryException)
+        {
+            var advice = started is { MayChangeData: true }
+                ? "a change may have been made"
+                : "give kvctl more memory, or read fewer keys at once";
+            errors.Write($"Error: not enough memory for this input or answer; {advice}\n");
+            return ExitCode.Error;
         }
         catch (GrpcException refused)
         {
@@ -161,18 +173,11 @@ internal static class Program
             Report(refusal, environment);
             return refusal.Code;
         }
-        catch (OutOfMemoryException)
-        {
-            errors.Write(
-                "Error: not enough memory for this input or answer; a change may have been made. Read large ranges with --limit, or without sorting\n"
-            );
-            return ExitCode.Error;
-        }
     }
 
     /// <summary>
-    /// Whether `--version` stands in place of a command. Under etcdctl's name it stays an error, by which scripts tell
-    /// that tool's second API from its third.
+    /// Whether `--version` stands in place of a command. Under the name etcdctl it stays an error, because scripts use
+    /// that error to tell etcdctl's v3 mode from its v2 mode.
     /// </summary>
     private static bool AsksForVersion(List<string> words) =>
         ProgramName.Current == ProgramName.Own

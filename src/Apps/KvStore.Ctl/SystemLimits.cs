@@ -1,8 +1,10 @@
+using KvStore.RocksDb;
+
 namespace KvStore.Ctl;
 
 /// <summary>
-/// What kvctl cannot do on macOS or Windows. A member's files are read and written with RocksDB and with calls that
-/// only Linux has. A command is refused before it connects to a member or changes a file.
+/// What kvctl cannot do on macOS or Windows, or without RocksDB's library. A member's files are read and written with
+/// RocksDB and with calls that only Linux has. A command is refused before it connects to a member or changes a file.
 /// </summary>
 internal static class SystemLimits
 {
@@ -18,6 +20,13 @@ internal static class SystemLimits
     {
         if (system != HostSystem.Linux && LinuxPartOf(line) is { } part)
             throw Refusal($"`{part}`", system, UseLinux);
+    }
+
+    /// <exception cref="CtlException">The command opens a store, and RocksDB's library cannot be loaded.</exception>
+    public static void CheckLibrary(ParseResult line)
+    {
+        if (LinuxPartOf(line) is { } part && OpensStore(part) && !RocksLibrary.TryLoad(out var failure))
+            throw new CtlException(ExitCode.Error, GoText.Of(failure));
     }
 
     /// <exception cref="CtlException">There is a program to start, and this system has no posix_spawn.</exception>
@@ -58,6 +67,15 @@ internal static class SystemLimits
             _ => null,
         };
     }
+
+    private static bool OpensStore(string part) =>
+        part
+            is "archive restore"
+                or "snapshot restore"
+                or "hashkv"
+                or "migrate"
+                or "member recover"
+                or "defrag --data-dir";
 
     private static CtlException Refusal(string what, HostSystem system, string remedy) =>
         new(

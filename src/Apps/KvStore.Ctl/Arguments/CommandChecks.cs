@@ -11,11 +11,10 @@ internal static class CommandChecks
     /// <exception cref="CtlException">The command must not run.</exception>
     public static void Check(ParseResult line, IReadOnlyDictionary<string, string> variables, bool hasFormatFlag)
     {
-        // The path begins with the name of the program.
-        var path = Usage.PathOf(line.CommandResult.Command).Split(' ')[1..];
+        var path = PathOf(line);
         if (path[0] is "completion" or "help" or "options" or "version")
             return;
-        // An exported format is meant for the commands that print one, and must not stop a backup.
+        // A format from an environment variable must not fail a command that ignores formats, such as a backup.
         var format =
             !hasFormatFlag && IgnoresFormat(path, line) ? "simple" : line.GetRequiredValue<string>("--write-out");
         var printer = Printer.Create(format, hex: false, TextWriter.Null);
@@ -26,6 +25,22 @@ internal static class CommandChecks
         if (ProgramName.Current != ProgramName.OfflineTool)
             CheckVariables(line, variables);
     }
+
+    /// <summary>Whether the command may change a cluster, or a member's files.</summary>
+    public static bool MayChangeData(ParseResult line)
+    {
+        var path = PathOf(line);
+        var onlyReads = ChangesNothing(path) || path is ["snapshot", "save"] or ["bench", "range"];
+        return !onlyReads && !IsDryRun(line);
+    }
+
+    /// <summary>The words that name the command, without the name of the program.</summary>
+    private static string[] PathOf(ParseResult line) => Usage.PathOf(line.CommandResult.Command).Split(' ')[1..];
+
+    private static bool HasDryRun(ParseResult line) =>
+        line.CommandResult.Command.Options.Any(static flag => flag.Name == DryRun);
+
+    private static bool IsDryRun(ParseResult line) => HasDryRun(line) && line.GetValue<bool>(DryRun);
 
     private static bool IgnoresFormat(string[] path, ParseResult line) =>
         path switch
@@ -65,14 +80,15 @@ internal static class CommandChecks
             _ => true,
         };
 
-    /// <summary>Variables set only global flags. Refuses one that is evidently meant as another flag.</summary>
+    /// <summary>
+    /// Refuses a variable that is named after one of the command's own flags, because variables set only global flags.
+    /// </summary>
     private static void CheckVariables(ParseResult line, IReadOnlyDictionary<string, string> variables)
     {
         var flags = line.CommandResult.Command.Options;
-        var hasDryRun = flags.Any(static flag => flag.Name == DryRun);
-        if (hasDryRun && line.GetValue<bool>(DryRun))
+        if (IsDryRun(line))
             return;
-        if (!hasDryRun && AsksForDryRun(variables, "KVCTL_DRY_RUN"))
+        if (!HasDryRun(line) && AsksForDryRun(variables, "KVCTL_DRY_RUN"))
             throw Refusal("KVCTL_DRY_RUN", "this command has no dry run");
         foreach (var flag in flags.Where(flag => !line.IsGiven(flag.Name)))
         {

@@ -17,6 +17,9 @@ internal sealed class Invocation : IDisposable
 
     public required CancellationToken Stopping { get; init; }
 
+    /// <summary>Whether a failure of the command may leave a change behind.</summary>
+    public bool MayChangeData { get; set; }
+
     public TextReader Input => Environment.Input;
 
     public InputLimit InputLimit => new(GlobalFlags.SendBytesMax(Line));
@@ -49,7 +52,9 @@ internal sealed class Invocation : IDisposable
             Output
         );
 
-    /// <summary>From now on, calls wait at a busy member. A command of one call fails there, as in etcdctl.</summary>
+    /// <summary>
+    /// Makes further calls retry when a busy member refuses them. Without this, a refused call fails, as in etcdctl.
+    /// </summary>
     public void WaitAtBusyMembers() => _busyWait ??= new BusyWait(this);
 
     public KeyPages Pages(PageSizes sizes) => new(Client.Kv, sizes, Environment.Time);

@@ -2,7 +2,6 @@ using System.Runtime.CompilerServices;
 using KvStore.Client;
 using KvStore.Grpc;
 using KvStore.Protocol.Etcd;
-using KvStore.Protocol.Mvcc;
 
 namespace KvStore.Ctl;
 
@@ -103,10 +102,8 @@ internal static class GetCommand
         if (call.Line.GetValue<bool>("--skip-hash-check"))
             throw new CtlException(ExitCode.BadArguments, "--skip-hash-check needs --snapshot");
         var isStreamed = call.Line.GetValue<bool>("--stream");
-        var isInKeyOrder =
-            request is { SortTarget: RangeRequest.Types.SortTarget.Key, SortOrder: RangeRequest.Types.SortOrder.None };
         var hasManyPairs = !request.RangeEnd.IsEmpty && !request.CountOnly;
-        if (isInKeyOrder && hasManyPairs)
+        if (hasManyPairs && (isStreamed || IsInKeyOrder(request) || SortsLocally(call, request)))
         {
             var parts = HeldPages.ReadAsync(
                 call,
@@ -114,6 +111,8 @@ internal static class GetCommand
                 read => isStreamed ? Stream(call, read) : Pages(call, read),
                 mayReadWhole: true
             );
+            if (!IsInKeyOrder(request))
+                parts = SortedPages.ReadAsync(call, request, parts);
             await new RangePrinting(call, request, () => PrinterFor(call, request)).PrintAsync(parts);
             return;
         }
@@ -125,6 +124,17 @@ internal static class GetCommand
         PrinterFor(call, request).Get(answer);
     }
 
+    private static bool IsInKeyOrder(RangeRequest request) =>
+        request is { SortTarget: RangeRequest.Types.SortTarget.Key, SortOrder: RangeRequest.Types.SortOrder.None };
+
+    /// <summary>
+    /// Whether kvctl sorts the range itself, because the server's single answer may not fit into memory. The server
+    /// still sorts if that saves sending the pairs beyond a limit, or values that are not printed.
+    /// </summary>
+    private static bool SortsLocally(Invocation call, RangeRequest request) =>
+        call.Environment.SortSpace.IsMemoryScarce
+        && request is { Limit: <= 0 } and not { KeysOnly: true, SortTarget: RangeRequest.Types.SortTarget.Value };
+
     private static Printer PrinterFor(Invocation call, RangeRequest request) =>
         request.CountOnly && call.Printer is not FieldsPrinter
             ? throw new CtlException(ExitCode.BadArguments, "--count-only is only for `--write-out=fields`")
@@ -132,7 +142,11 @@ internal static class GetCommand
 
     private static IAsyncEnumerable<RangeResponse> Pages(Invocation call, RangeRequest request)
     {
-        var pages = call.Pages(PageSizes.Large).ReadAsync(request, pinsRevision: true);
+        // Each page begins after the last key of the page before, so pages must be in key order.
+        request.SortTarget = RangeRequest.Types.SortTarget.Key;
+        request.SortOrder = RangeRequest.Types.SortOrder.None;
+        var sizes = call.Environment.SortSpace.IsMemoryScarce ? PageSizes.Small : PageSizes.Large;
+        var pages = call.Pages(sizes).ReadAsync(request, pinsRevision: true);
         return StepTimeout.ApplyAsync(call, pages, Timeout.InfiniteTimeSpan);
     }
 
@@ -190,7 +204,7 @@ internal static class GetCommand
         }
     }
 
-    /// <summary>Only the server can sort a range, and it answers in one message.</summary>
+    /// <summary>Lets the server sort the range. It answers in one message.</summary>
     private static Task<RangeResponse> SortedAsync(Invocation call, RangeRequest request) =>
         new LongCall(call.Client) { NeedsLeader = !request.Serializable }.RunAsync(call, "sorting", (sender, ending) =>
             sender.Kv.RangeAsync(request, ending)
@@ -201,29 +215,7 @@ internal static class GetCommand
         var whole = new RangeResponse();
         await foreach (var part in Stream(call, request))
             whole.MergeFrom(part);
-        Sort(whole, request);
         return whole;
-    }
-
-    /// <summary>
-    /// Sorts the entries, which arrive in the order of their keys. Without an order, the sort is ascending.
-    /// </summary>
-    private static void Sort(RangeResponse whole, RangeRequest request)
-    {
-        IEnumerable<KeyValue>? sorted = request.SortTarget switch
-        {
-            RangeRequest.Types.SortTarget.Create => whole.Kvs.OrderBy(pair => pair.CreateRevision),
-            RangeRequest.Types.SortTarget.Mod => whole.Kvs.OrderBy(pair => pair.ModRevision),
-            RangeRequest.Types.SortTarget.Version => whole.Kvs.OrderBy(pair => pair.Version),
-            RangeRequest.Types.SortTarget.Value => whole.Kvs.Order(
-                Comparer<KeyValue>.Create((one, other) => one.Value.Span.SequenceCompareTo(other.Value.Span))
-            ),
-            _ => null,
-        };
-        if (sorted?.ToList() is not { } pairs)
-            return;
-        whole.Kvs.Clear();
-        whole.Kvs.Add(pairs);
     }
 
     private static bool IsSerializable(string consistency) =>

@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using KvStore.Client;
 using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
@@ -44,6 +45,7 @@ internal static class TxnCommand
             line => Operation(operations, line, call),
             ref bytes
         );
+        call.MayChangeData = !KvCalls.IsReadOnly(request);
         call.Printer.Txn(await call.Client.Kv.TxnAsync(request, call.Stopping));
     }
 

@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using KvStore.Protocol.Etcd;
+using KvStore.Protocol.Mvcc;
 
 namespace KvStore.Ctl;
 
@@ -10,6 +11,13 @@ namespace KvStore.Ctl;
 internal sealed class ProtobufPrinter(TextWriter output) : Printer(output)
 {
     protected override string Format => "protobuf";
+
+    /// <summary>Encodes one pair at a time, because a whole page as text would take three times its size.</summary>
+    public override void GetPairs(IEnumerable<KeyValue> pairs)
+    {
+        foreach (var pair in pairs)
+            Message(new RangeResponse { Kvs = { pair } });
+    }
 
     public override void Watch(WatchResponse answer) =>
         Message(

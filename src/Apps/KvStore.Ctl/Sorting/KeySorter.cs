@@ -3,12 +3,12 @@ using KvStore.Protocol.Mvcc;
 
 namespace KvStore.Ctl;
 
-/// <summary>Sorts keys with their values, by key.</summary>
+/// <summary>Sorts keys with their values, by key unless another sort key is given.</summary>
 internal sealed class KeySorter(SortSpace space) : ExternalSorter<KeyRecord>(space)
 {
     public void Add(KeyRecord record) => Add(record.Key.Memory, record);
 
-    protected override long BytesOf(KeyRecord record) => record.Pair.Value.Length;
+    protected override long BytesOf(KeyRecord record) => record.Key.Length + record.Pair.Value.Length;
 
     protected override void WriteRecord(BinaryWriter writer, KeyRecord record)
     {

@@ -3,6 +3,12 @@ namespace KvStore.Ctl;
 /// <summary>The memory and the temporary files of commands that sort or count more keys than fit into memory.</summary>
 internal sealed record SortSpace
 {
+    /// <summary>A few of the largest pages, with their buffers and parsed pairs, take about half of this.</summary>
+    private const long AmpleMemoryBytes = 512 << 20;
+
+    /// <summary>Whether kvctl's heap is too small for large pages, as in a container with a low memory limit.</summary>
+    public bool IsMemoryScarce { get; init; } = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes < AmpleMemoryBytes;
+
     /// <summary>The memory of one sort. A few of them leave kvctl room within 128 MiB.</summary>
     public long RunBytes { get; init; } = 8 << 20;
 

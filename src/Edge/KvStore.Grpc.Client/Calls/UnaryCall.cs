@@ -132,6 +132,9 @@ internal static class UnaryCall
     {
         if (failure.Code != StatusCode.Unavailable)
             return false;
+        // An answer that twice did not fit into this process's memory will not fit later, and is costly for the server.
+        if (attempts > 1 && failure.GetBaseException() is OutOfMemoryException)
+            return false;
         // Nothing was sent, so try the remaining endpoints of this round, whatever the RepeatRule.
         if (failure.NeverSent && attempts % channel.Pool.Count != 0)
             return true;
