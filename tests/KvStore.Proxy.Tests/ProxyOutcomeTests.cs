@@ -27,4 +27,20 @@ public sealed class ProxyOutcomeTests(Members members)
         write.Which.Code.Should().Be(StatusCode.Unavailable);
         (await proxy.Client.GetAsync("outcome")).Should().Be("outcome=new");
     }
+
+    [Fact]
+    public async Task Transaction_ThatOnlyReads_IsNeverSaidToHaveBeenApplied()
+    {
+        await using var proxy = await RunningProxy.GrpcAsync(
+            await members.EndpointAsync(Ours),
+            "--max-recv-bytes=1000"
+        );
+        await proxy.Client.PutAsync("only-read", new string('v', 2000));
+        var get = new RequestOp { RequestRange = new RangeRequest { Key = Bytes("only-read") } };
+        var txn = new TxnRequest { Success = { get } };
+
+        var read = await Awaiting(() => proxy.Client.CallAsync(Paths.Txn, txn)).Should().ThrowAsync<GrpcException>();
+
+        read.Which.Code.Should().Be(StatusCode.ResourceExhausted);
+    }
 }

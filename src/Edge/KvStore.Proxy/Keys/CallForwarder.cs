@@ -39,7 +39,12 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
                 options.OrdersReads && call.Method.Path == Paths.Txn ? TxnRequest.Parser.ParseFrom(request) : null;
             var answer = txn is { Success: [], Failure: [] }
                 ? await CompareInOrderAsync(call, txn, cancellationToken)
-                : await SendAsync(call, InOrder(call.Method.Path, request), cancellationToken);
+                : await SendAsync(
+                    call,
+                    InOrder(call.Method.Path, request),
+                    OnlyReads(call.Method, changed),
+                    cancellationToken
+                );
             if (
                 call.Method.Service
                 is "etcdserverpb.KV"
@@ -143,7 +148,9 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
                     RequestRange = new RangeRequest { Key = txn.Compare[0].Key, CountOnly = true },
                 }
             );
-        var response = TxnResponse.Parser.ParseFrom(await SendAsync(call, txn.ToByteArray(), cancellationToken));
+        var response = TxnResponse.Parser.ParseFrom(
+            await SendAsync(call, txn.ToByteArray(), onlyReads: true, cancellationToken)
+        );
         response.Responses.Clear();
         return response.ToByteArray();
     }
@@ -167,7 +174,7 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
 
         range.Serializable = false;
         var before = Volatile.Read(ref _revision);
-        var answer = await SendAsync(call, range.ToByteArray(), cancellationToken);
+        var answer = await SendAsync(call, range.ToByteArray(), onlyReads: true, cancellationToken);
         var revision = RevisionOf(answer);
         OnRevision(revision, wasRestored: revision < before);
         cache.Forget(cacheKey);
@@ -197,7 +204,7 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
         // Read _revision after reserving the cache entry: a concurrent write has then either raised _revision already,
         // or will remove the entry.
         var before = Volatile.Read(ref _revision);
-        var answer = await SendAsync(call, cacheKey.Request.ToByteArray(), cancellationToken);
+        var answer = await SendAsync(call, cacheKey.Request.ToByteArray(), onlyReads: true, cancellationToken);
         var revision = RevisionOf(answer);
         if (revision < before)
             return options.OrdersReads ? null : answer;
@@ -207,11 +214,27 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
         return answer;
     }
 
-    private async Task<byte[]> SendAsync(GrpcCall call, byte[] request, CancellationToken cancellationToken)
+    /// <summary>A method that is not listed counts as a write, whose outcome may be unknown after a failure.</summary>
+    private static bool OnlyReads(RpcMethod method, List<KeySpan> changed) =>
+        method.Name switch
+        {
+            "Txn" => changed.Count == 0,
+            "Range" or "LeaseTimeToLive" or "LeaseLeases" or "Leader" => true,
+            "MemberList" or "Status" or "Hash" or "HashKV" => true,
+            "AuthStatus" or "UserGet" or "UserList" or "RoleGet" or "RoleList" => true,
+            _ => false,
+        };
+
+    private async Task<byte[]> SendAsync(
+        GrpcCall call,
+        byte[] request,
+        bool onlyReads,
+        CancellationToken cancellationToken
+    )
     {
         var path = call.Method.Path;
         var entered = keys.Enter(path, request);
-        call.MayHaveEffect = path != Paths.Range;
+        call.MayHaveEffect = !onlyReads;
         try
         {
             var answer = await upstream.CallAsync(
