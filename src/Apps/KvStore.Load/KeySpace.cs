@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Runtime.InteropServices;
 using System.Text;
 using Google.Protobuf;
 using KvStore.Grpc.Client;
@@ -37,8 +38,12 @@ public sealed record KeySpace
     public ByteString Value(Prng random)
     {
         var bytes = new byte[ValueBytes];
-        random.Fill(bytes);
-        return ByteString.CopyFrom(bytes);
+        // Prng.Fill draws a number for each byte, which takes seconds for many clients with large values.
+        var words = MemoryMarshal.Cast<byte, ulong>(bytes.AsSpan());
+        foreach (ref var word in words)
+            word = random.NextUInt64();
+        random.Fill(bytes.AsSpan(words.Length * sizeof(ulong)));
+        return UnsafeByteOperations.UnsafeWrap(bytes);
     }
 
     /// <summary>Writes a key's number into an encoded request.</summary>

@@ -34,6 +34,9 @@ public sealed record LoadPlan
     /// </summary>
     public bool FinishesCalls { get; init; }
 
+    /// <summary>With <see cref="FinishesCalls"/>, how long to wait before the running calls are cancelled.</summary>
+    public TimeSpan FinishTimeMax { get; init; } = Timeout.InfiniteTimeSpan;
+
     /// <summary>The seed of the random numbers. The same seed sends the same requests.</summary>
     public ulong Seed { get; init; } = 1;
 

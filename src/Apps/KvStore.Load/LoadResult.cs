@@ -7,6 +7,12 @@ public sealed record LoadResult
     /// <summary>The number of answered calls or delivered events in the measured time.</summary>
     public required long Done { get; init; }
 
+    /// <summary>Like <see cref="Done"/>, but in the warm-up, or after the measured time.</summary>
+    public long DoneUnmeasured { get; init; }
+
+    /// <summary>The number of calls that failed in the warm-up. They are not in <see cref="Failures"/>.</summary>
+    public long FailedInWarmUp { get; init; }
+
     /// <summary>The measured time in seconds, without the warm-up.</summary>
     public required double Seconds { get; init; }
 

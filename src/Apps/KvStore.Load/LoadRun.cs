@@ -23,21 +23,25 @@ public sealed class LoadRun(IWorkload workload, LoadPlan plan)
     {
         await workload.PrepareAsync(plan, cancellationToken);
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        using var abandoning = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        // Creating large values takes time, so create all clients before the clock starts and the first call is sent.
+        var random = new Prng(plan.Seed);
+        var callers = new ILoadClient[plan.Clients];
+        for (var number = 0; number < callers.Length; number++)
+            callers[number] = workload.ClientOf(number, plan, random.Fork());
         _nextTurn = _started = plan.Time.GetTimestamp();
         // Without a warm-up, start measuring before any client runs, so that the first call counts.
         var warmsUp = plan.Total is null && plan.WarmUp > TimeSpan.Zero;
         if (!warmsUp)
             Begin();
-        var random = new Prng(plan.Seed);
-        var clients = Enumerable
-            .Range(0, plan.Clients)
-            .Select(number =>
-            {
-                var caller = workload.ClientOf(number, plan, random.Fork());
-                var calls = plan.FinishesCalls ? cancellationToken : ending.Token;
-                return Task.Run(() => ClientAsync(number, caller, ending.Token, calls), CancellationToken.None);
-            })
-            .ToArray();
+        var calls = plan.FinishesCalls ? abandoning.Token : ending.Token;
+        var clients = callers.Select(
+            (caller, number) =>
+                Task.Run(
+                    () => ClientAsync(number, caller, ending.Token, calls, cancellationToken),
+                    CancellationToken.None
+                )
+        );
         var all = Task.WhenAll(clients);
         if (warmsUp)
         {
@@ -49,6 +53,8 @@ public sealed class LoadRun(IWorkload workload, LoadPlan plan)
         if (!plan.FinishesCalls)
             End();
         await ending.CancelAsync();
+        await ElapsedAsync(plan.FinishTimeMax, all, cancellationToken);
+        await abandoning.CancelAsync();
         await all;
         if (plan.FinishesCalls)
             End();
@@ -87,7 +93,14 @@ public sealed class LoadRun(IWorkload workload, LoadPlan plan)
     /// <param name="caller">The client.</param>
     /// <param name="ending">Once cancelled, no new call begins.</param>
     /// <param name="calls">Cancels running calls.</param>
-    private async Task ClientAsync(int number, ILoadClient caller, CancellationToken ending, CancellationToken calls)
+    /// <param name="run">Cancels the run. The other two tokens follow it a moment later.</param>
+    private async Task ClientAsync(
+        int number,
+        ILoadClient caller,
+        CancellationToken ending,
+        CancellationToken calls,
+        CancellationToken run
+    )
     {
         using var disposed = caller;
         for (long call = 0; !ending.IsCancellationRequested; call++)
@@ -102,14 +115,14 @@ public sealed class LoadRun(IWorkload workload, LoadPlan plan)
                 Tally.Succeeded(intended.Value, bytes);
                 plan.OnAnswered?.Invoke(intended.Value);
             }
-            catch (GrpcException failed) when (!calls.IsCancellationRequested)
+            catch (GrpcException failed) when (!calls.IsCancellationRequested && !run.IsCancellationRequested)
             {
                 Tally.Failed(workload.ReasonOf(failed));
                 await Task.Delay(_failureBackoff, plan.Time, CancellationToken.None);
             }
             catch (Exception ended)
                 when (ended is GrpcException or OperationCanceledException
-                    && (ending.IsCancellationRequested || calls.IsCancellationRequested)
+                    && (ending.IsCancellationRequested || run.IsCancellationRequested)
                 )
             {
                 if (intended is { } since)

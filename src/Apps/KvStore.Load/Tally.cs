@@ -19,6 +19,7 @@ public sealed class Tally(TimeProvider time)
     private long _done;
     private long _bytes;
     private long _total;
+    private long _failedInWarmUp;
     private long _oldestGivenUp = long.MaxValue;
 
     /// <summary>The number of answered calls so far, including the warm-up.</summary>
@@ -50,7 +51,9 @@ public sealed class Tally(TimeProvider time)
     public void Failed(string reason)
     {
         var now = time.GetTimestamp();
-        if (now >= Volatile.Read(ref _begin) && now < Volatile.Read(ref _end))
+        if (now < Volatile.Read(ref _begin))
+            Interlocked.Increment(ref _failedInWarmUp);
+        else if (now < Volatile.Read(ref _end))
             _failures.AddOrUpdate(reason, 1, static (_, count) => count + 1);
     }
 
@@ -75,6 +78,8 @@ public sealed class Tally(TimeProvider time)
         {
             Workload = workload,
             Done = Done,
+            DoneUnmeasured = Total - Done,
+            FailedInWarmUp = Interlocked.Read(ref _failedInWarmUp),
             Seconds = seconds,
             BytesReceived = Interlocked.Read(ref _bytes),
             Latency = _latencies.Summarize(),

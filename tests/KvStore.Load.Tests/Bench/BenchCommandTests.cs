@@ -118,6 +118,19 @@ public sealed class BenchCommandTests(OneMember member) : IClassFixture<OneMembe
         (await File.ReadAllTextAsync(page)).Should().Contain("<polyline");
     }
 
+    [Fact]
+    public async Task Report_IntoANamedPipe_ReachesItsReader()
+    {
+        using var folder = new TestFolder();
+        var pipe = folder.Combine("pipe");
+        (await ChildProcess.RunAsync("mkfifo", [pipe])).ExitCode.Should().Be(0);
+        var reader = ChildProcess.RunAsync("cat", [pipe]);
+
+        await RunAsync("put", "--total", "10", "--fail-on-errors", "--report", pipe);
+
+        (await reader).Output.Should().EndWith("</html>\n");
+    }
+
     [Theory]
     [InlineData("--clients must be from 1 to 1000000, not 0", "put", "--clients", "0")]
     [InlineData("--rate must be a number of calls per second, not \"fast\"", "put", "--rate", "fast")]

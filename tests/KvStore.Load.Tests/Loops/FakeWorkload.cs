@@ -12,7 +12,13 @@ internal sealed class FakeWorkload(Func<int, int, CancellationToken, ValueTask<l
 
     public int Disposed => _disposed;
 
-    public ILoadClient ClientOf(int number, LoadPlan plan, Prng random) => new Client(this, number);
+    public Action? OnNewClient { get; init; }
+
+    public ILoadClient ClientOf(int number, LoadPlan plan, Prng random)
+    {
+        OnNewClient?.Invoke();
+        return new Client(this, number);
+    }
 
     private sealed class Client(FakeWorkload load, int number) : ILoadClient
     {

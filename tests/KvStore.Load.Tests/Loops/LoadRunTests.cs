@@ -1,5 +1,6 @@
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
+using KvStore.Testing;
 
 namespace KvStore.Load.Tests;
 
@@ -207,6 +208,39 @@ public sealed class LoadRunTests : IDisposable
 
         result.Done.Should().Be(1);
         result.Failures.Should().BeEmpty();
+    }
+
+    [Fact]
+    public async Task Run_WhoseClientsAreSlowToCreate_DoesNotMeasureThatTime()
+    {
+        var load = new FakeWorkload(static (_, _, _) => ValueTask.FromResult(0L))
+        {
+            OnNewClient = () => _time.Advance(TimeSpan.FromSeconds(1)),
+        };
+
+        var result = await new LoadRun(load, Plan(clients: 3) with { Total = 3 }).RunAsync(CancellationToken.None);
+
+        result.Seconds.Should().Be(0);
+    }
+
+    [Fact]
+    public async Task Run_ThatFinishesCalls_GivesUpOnAFrozenServer()
+    {
+        var called = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var load = new FakeWorkload(
+            (_, _, token) =>
+            {
+                called.SetResult();
+                return new ValueTask<long>(new TaskCompletionSource<long>().Task.WaitAsync(token));
+            }
+        );
+        var plan = Plan(clients: 1) with { FinishesCalls = true, FinishTimeMax = TimeSpan.Zero };
+        var run = new LoadRun(load, plan).RunAsync(CancellationToken.None);
+        await called.Task;
+
+        _time.Advance(plan.Duration);
+
+        (await run.WaitAsync(Timeouts.Shorter)).UnansweredMicros.Should().Be(plan.Duration.TotalMicroseconds);
     }
 
     private LoadPlan Plan(int clients) =>

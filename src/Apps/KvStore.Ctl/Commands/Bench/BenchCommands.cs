@@ -105,7 +105,7 @@ internal static class BenchCommands
     )
     {
         BenchFlags.RefuseArguments(call);
-        var output = BenchOutput.Of(call);
+        using var output = BenchOutput.Of(call);
         var keys = hasKeys ? BenchFlags.KeySpaceOf(call) : new KeySpace();
         var conns = (int)BenchFlags.Within(call, "conns", 1, 100_000);
         using var connections = await BenchConnections.OpenAsync(call, conns);

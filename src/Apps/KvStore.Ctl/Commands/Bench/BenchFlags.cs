@@ -17,6 +17,10 @@ internal static class BenchFlags
                 "calls per second of all clients together; the latency then includes the delay of a late call (0: as fast as possible)"
             ),
             Flag.Integer("--seed", "1", "seed of the random numbers; the same seed sends the same requests"),
+            Flag.Boolean(
+                "--fail-on-errors",
+                "exit with 1 if a call fails, a call is unanswered at the end for longer than --command-timeout, or an event is missing"
+            ),
             Flag.Text("--report", "", "also write an HTML page with charts to this file"),
         ];
 

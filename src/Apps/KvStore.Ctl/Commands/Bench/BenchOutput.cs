@@ -12,27 +12,24 @@ namespace KvStore.Ctl;
 /// Shows the progress of a run on a terminal, then the result as text or JSON. With `--report`, also writes a page with
 /// charts.
 /// </summary>
-internal sealed class BenchOutput
+internal sealed class BenchOutput : IDisposable
 {
     private readonly Invocation _call;
     private readonly bool _isJson;
+    private readonly FileStream? _reportPipe;
 
-    private BenchOutput(Invocation call, bool isJson)
+    private BenchOutput(Invocation call)
     {
         _call = call;
-        _isJson = isJson;
+        _isJson = IsJson(call);
+        _reportPipe = ReportOf(call) is { Length: > 0 } file ? CheckWritable(file) : null;
     }
 
     /// <summary>
     /// Checks that the output format is supported and that the --report file is writable. Call it before the benchmark,
     /// so that a wrong flag does not waste a run.
     /// </summary>
-    public static BenchOutput Of(Invocation call)
-    {
-        if (ReportOf(call) is { Length: > 0 } file)
-            CheckWritable(file);
-        return new BenchOutput(call, IsJson(call));
-    }
+    public static BenchOutput Of(Invocation call) => new(call);
 
     public static bool IsJson(Invocation call) =>
         call.Line.GetRequiredValue<string>("--write-out") switch
@@ -56,7 +53,7 @@ internal sealed class BenchOutput
             _isJson ? JsonSerializer.Serialize(result, BenchJson.Default.LoadResult) + "\n" : BenchText.Of(result)
         );
         Page(result);
-        Check(result);
+        BenchVerdict.Check(_call, result);
     }
 
     public void Show(WatchResult result)
@@ -69,37 +66,36 @@ internal sealed class BenchOutput
                     + (result.Missing > 0 ? $"{result.Missing:n0} events had not come at the end\n" : "")
         );
         Page(result.Events, result.Puts);
-        Check(result.Events, result.Puts);
+        BenchVerdict.Check(_call, result);
     }
+
+    public void Dispose() => _reportPipe?.Dispose();
 
     private void Page(params LoadResult[] results)
     {
-        if (ReportOf(_call) is { Length: > 0 } file)
+        if (_reportPipe is not null)
+            _reportPipe.Write(Encoding.UTF8.GetBytes(BenchPage.Of(results)));
+        else if (ReportOf(_call) is { Length: > 0 } file)
             File.WriteAllText(file, BenchPage.Of(results));
     }
 
     /// <summary>
-    /// Throws if the file is not writable. Leaves no change or new file, because the run may still fail.
+    /// Throws if the file is not writable. Leaves no change or new file, because the run may still fail. A pipe is
+    /// returned open, because closing it would end its reader.
     /// </summary>
-    private static void CheckWritable(string file)
+    private static FileStream? CheckWritable(string file)
     {
         var isThere = File.Exists(file);
-        File.Open(file, FileMode.OpenOrCreate, FileAccess.Write).Dispose();
+        var opened = File.Open(file, FileMode.OpenOrCreate, FileAccess.Write, FileShare.ReadWrite);
+        if (!opened.CanSeek)
+            return opened;
+        opened.Dispose();
         if (!isThere)
             File.Delete(file);
+        return null;
     }
 
     private static string ReportOf(Invocation call) => GoText.ToUnicode(call.Line.GetRequiredValue<string>("--report"));
-
-    /// <summary>Throws if one of the results has no successful call.</summary>
-    private static void Check(params LoadResult[] results)
-    {
-        if (results.FirstOrDefault(result => result.Done == 0) is { } empty)
-            throw new CtlException(
-                ExitCode.Error,
-                $"{empty.Workload}: no call succeeded{string.Concat(empty.Failures.Take(1).Select(failure => $" ({failure.Key})"))}"
-            );
-    }
 }
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.SnakeCaseLower)]

@@ -1,3 +1,4 @@
+using KvStore.Grpc;
 using KvStore.Load;
 
 namespace KvStore.Ctl;
@@ -43,7 +44,7 @@ internal static class BenchWatchCommands
     private static async Task RunAsync(Invocation call)
     {
         BenchFlags.RefuseArguments(call);
-        var output = BenchOutput.Of(call);
+        using var output = BenchOutput.Of(call);
         var keys = BenchFlags.KeySpaceOf(call);
         if (keys.Prefix.Length == 0)
             throw new CtlException(
@@ -66,7 +67,10 @@ internal static class BenchWatchCommands
             StuckStreams = (int)BenchFlags.Within(call, "stuck", 0, 1_000_000),
             StuckChannels = stuck.Channels,
         };
-        var run = new WatchRun(plan, BenchCommands.PlanOf(call, writing.Channels), keys, writing.Options);
+        // The puts have no deadline, and a frozen member never answers the last ones.
+        var finishTimeMax = LongTimes.Limit(GlobalFlags.CommandTimeout(call.Line));
+        var writers = BenchCommands.PlanOf(call, writing.Channels) with { FinishTimeMax = finishTimeMax };
+        var run = new WatchRun(plan, writers, keys, writing.Options);
         output.Show(await output.WhileAsync(run.Events, run.RunAsync(call.Stopping)));
     }
 
