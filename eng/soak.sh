@@ -26,6 +26,7 @@ full-load      Server   FullLoadTests KVSTORE_LOAD_MINUTES=10
 overload       Load     OverloadSoakTests KVSTORE_OVERLOAD_SECONDS=${KVSTORE_OVERLOAD_SECONDS:-300}
 list-flood     Load     ListFloodSoakTests KVSTORE_LIST_FLOOD_SECONDS=60
 beside-etcd    Load     BesideEtcdSoakTests KVSTORE_CONDITIONS=${KVSTORE_CONDITIONS:-all}
+half-processor Load     HalfProcessorSoakTests KVSTORE_THROTTLED_SECONDS=${KVSTORE_THROTTLED_SECONDS:-80}
 kube-floods    Load     KubernetesFloodSoakTests KVSTORE_FLOOD_MINUTES=${KVSTORE_FLOOD_MINUTES:-10} KVSTORE_KUBERNETES=1
 catch-up       Server   BusyCatchUpTests KVSTORE_CATCH_UP_MB=2000
 kube-hour      Server   KubernetesHourTests KVSTORE_KUBERNETES_NODES=1000 KVSTORE_KUBERNETES_MINUTES=60

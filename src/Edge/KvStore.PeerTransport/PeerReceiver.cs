@@ -86,8 +86,12 @@ internal sealed class PeerReceiver(PeerNetwork transport)
             return;
         }
 
-        if (http.Features.Get<IConnectionSocketFeature>() is { Socket: { ProtocolType: ProtocolType.Tcp } socket })
+        var socket = http.Features.Get<IConnectionSocketFeature>()?.Socket;
+        if (socket is { ProtocolType: ProtocolType.Tcp })
             SilentConnections.GiveUp(socket, transport.Options.KeepAlive, transport.Options.KeepAlive);
+        var carriesHeartbeats = purpose is null && channel == PeerChannel.Control;
+        if (socket is not null && carriesHeartbeats)
+            UrgentSockets.BypassThreadPool(socket);
         http.Response.Headers.Upgrade = PeerMethods.StreamProtocol;
         var stream = await upgrade.UpgradeAsync();
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, stopping);

@@ -7,6 +7,8 @@ internal sealed class ProcessorQuotas(double processors) : IDisposable
 {
     private readonly List<ControlGroup> _groups = [];
 
+    public long ThrottledPeriods => _groups.Sum(static group => group.ThrottledPeriods);
+
     public ServerProcess Confine(ServerProcess member)
     {
         _groups.Add(ControlGroup.WithProcessors(processors));

@@ -24,7 +24,6 @@ namespace KvStore.Load.Tests;
 /// </param>
 internal sealed class WatchStreamsWorkload(int streams, bool closesWatches) : IWorkload
 {
-    private static readonly ByteString _key = ByteString.CopyFromUtf8("watched");
     private static readonly ParallelOptions _atOnce = new() { MaxDegreeOfParallelism = 100 };
 
     /// <summary>
@@ -33,12 +32,14 @@ internal sealed class WatchStreamsWorkload(int streams, bool closesWatches) : IW
     /// </summary>
     private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(10);
 
+    public string Key { get; init; } = "watched";
+
     public string Name => FormattableString.Invariant($"a put after {streams:N0} streams");
 
     public ILoadClient ClientOf(int number, LoadPlan plan, Prng random) =>
         new StepsClient(() => WatchAndPutAsync(plan.ChannelOf(number)));
 
-    private async Task WatchAndPutAsync(GrpcChannel channel)
+    public async Task WatchAndPutAsync(GrpcChannel channel)
     {
         var watches = new ConcurrentQueue<WatchCall>();
         try
@@ -54,7 +55,7 @@ internal sealed class WatchStreamsWorkload(int streams, bool closesWatches) : IW
                 watches.Enqueue(watch);
                 await BeginAsync(watch).WaitAsync(_timeout, failed);
             });
-            var put = new PutRequest { Key = _key };
+            var put = new PutRequest { Key = ByteString.CopyFromUtf8(Key) };
             await channel.UnaryAsync(PutWorkload.Path, put, PutResponse.Parser, CallerGroup.Patient);
             if (closesWatches)
                 return;
@@ -74,7 +75,7 @@ internal sealed class WatchStreamsWorkload(int streams, bool closesWatches) : IW
 
     private async Task BeginAsync(WatchCall watch)
     {
-        await watch.WriteAsync(new WatchRequest { CreateRequest = new() { Key = _key } });
+        await watch.WriteAsync(new WatchRequest { CreateRequest = new() { Key = ByteString.CopyFromUtf8(Key) } });
         await ExpectAsync(watch, static answer => answer is { Created: true, Canceled: false });
         if (!closesWatches)
             return;

@@ -31,6 +31,16 @@ public sealed class ControlGroup : IDisposable
     /// <summary>The command with which a shell enters this group.</summary>
     public string Enter => $"echo $$ >{_path}/cgroup.procs";
 
+    /// <summary>The number of periods in which the group has used up its quota of processor time.</summary>
+    public long ThrottledPeriods
+    {
+        get
+        {
+            var rows = File.ReadLines(_path + "/cpu.stat").Select(static line => line.Split(' '));
+            return long.Parse(rows.Single(static row => row[0] == "nr_throttled")[1], CultureInfo.InvariantCulture);
+        }
+    }
+
     public static ControlGroup WithProcessors(double processors)
     {
         var group = new ControlGroup("cpu");
