@@ -47,7 +47,8 @@ public sealed class OverloadSoakTests(ITestOutputHelper output)
     private const int LogLinesMax = 20;
 
     /// <summary>
-    /// A member may log one line about refusals and one line about late heartbeats every ten seconds.
+    /// Six lines are about refusals, and one is about late heartbeats. The others are for slow requests, which a member
+    /// logs whenever its refusals pause.
     /// </summary>
     private const int LogLinesPerMinuteMax = 12;
 

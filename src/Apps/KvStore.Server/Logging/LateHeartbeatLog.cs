@@ -1,4 +1,3 @@
-using KvStore.Grpc.Server;
 using KvStore.Node;
 using KvStore.Primitives;
 using Serilog;
@@ -13,7 +12,7 @@ internal sealed class LateHeartbeatLog(ILogger logger, TimeSpan heartbeatInterva
     /// <summary>
     /// An overloaded leader is late at every tick, so one line covers all late heartbeats of this time.
     /// </summary>
-    private static readonly TimeSpan _lineInterval = LogThrottle.Interval;
+    private static readonly TimeSpan _lineInterval = TimeSpan.FromMinutes(1);
 
     private long _logged;
     private Instant _quietUntil;
