@@ -61,7 +61,8 @@ internal static class FindingsPage
             Warning,
             $"Less than {Percent(Of("DiskChecks.FreeRatioMin"))} of a member's disk is free, and less than {(double)Of("DiskChecks.FreeBytesMin") / 1e9} GB. "
                 + $"Or it is full within {Time(Of("DiskChecks._horizon"))}, if `--interval` is at least {Time(Of("DiskChecks._trendMin"))}. "
-                + $"This is critical below {(double)Of("DiskChecks.FreeBytesCritical") / 1e6} MB."
+                + $"This is critical below {(double)Of("DiskChecks.FreeBytesCritical") / 1e6} MB. "
+                + $"Inodes are reported below the same share and {Count(Of("DiskChecks.FreeInodesMin"))}, and are critical below {Count(Of("DiskChecks.FreeInodesCritical"))}."
         ),
         [Ailment.SpaceLow] = (Critical, $"More than {Percent(Of("SpaceChecks.FillMax"))} of the quota is used."),
         [Ailment.KeyMemoryLow] = (

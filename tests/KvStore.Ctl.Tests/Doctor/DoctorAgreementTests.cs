@@ -144,6 +144,10 @@ public sealed class DoctorAgreementTests : IDisposable
         await channel.UnaryAsync(GrpcPaths.Alarm, raise, AlarmResponse.Parser);
 
         var found = await UntilAsync(["MembersDiffer", "AlarmRaised"], endpoint, Usual);
+        found
+            .TextOf("AlarmRaised")
+            .Should()
+            .EndWith(isEtcd ? "the cluster refuses writes." : "refuses writes, and this member also refuses reads.");
         found.AdviceOf("AlarmRaised").Contains("member remove", StringComparison.Ordinal).Should().Be(!isEtcd);
         await members[2].KillAsync();
         var settings = await found.FollowAsync(followed, endpoint, "member");
@@ -329,7 +333,7 @@ public sealed class DoctorAgreementTests : IDisposable
     public async Task Disk_ThatAnotherProgramFills_IsLow_UntilThatIsDeleted()
     {
         var disk = Directory.CreateDirectory(_folder.Combine("disk")).FullName;
-        const string Mounted = "mount -t tmpfs -o size=400m none \"$0\" && exec \"$@\"";
+        const string Mounted = "mount -t tmpfs -o size=400m,nr_inodes=1000 none \"$0\" && exec \"$@\"";
         Assert.SkipWhen(
             (await ChildProcess.RunAsync("unshare", ["-rm", "sh", "-c", Mounted, disk, "true"])).ExitCode != 0,
             "this user cannot make a namespace"
@@ -356,6 +360,16 @@ public sealed class DoctorAgreementTests : IDisposable
             .Be($"single: the disk of {disk}/data has 50 MB of 419 MB free.");
 
         File.Delete(other);
+        var freeInodes = new MetricsPage(await client.Maintenance.MetricsAsync()).Value("kvstore_disk_free_inodes");
+        Directory.CreateDirectory(other);
+        for (var file = 0; file < freeInodes - 50; file++)
+            await File.WriteAllTextAsync($"{other}/{file}", "");
+        (await UntilAsync(["DiskLow"], member.Endpoint, Ignored))
+            .TextOf("DiskLow")
+            .Should()
+            .EndWith("of 1,000 inodes free.");
+
+        Directory.Delete(other, recursive: true);
         await UntilAsync([], member.Endpoint, Ignored);
     }
 

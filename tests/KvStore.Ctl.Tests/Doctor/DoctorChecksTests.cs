@@ -401,6 +401,19 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
     }
 
     [Theory]
+    [InlineData(0, 0, "")]
+    [InlineData(1000, 150, "")]
+    [InlineData(1e6, 10_000, "")]
+    [InlineData(1e6, 9999, "Warning DiskLow")]
+    [InlineData(1e6, 0, "Critical DiskLow")]
+    public void Disk_WithFewInodes_IsAFinding_UnlessItHasNoLimit(double total, double free, string expected)
+    {
+        var page = Page(("kvstore_disk_free_inodes", free), ("kvstore_disk_inodes", total));
+
+        Found(Sound(1) with { Metrics = page }).Should().Be(expected);
+    }
+
+    [Theory]
     [InlineData(0.9, 0, 0, "")]
     [InlineData(1.1, 0, 0, "Notice DiskBusy")]
     [InlineData(0, 9.9, 0, "")]

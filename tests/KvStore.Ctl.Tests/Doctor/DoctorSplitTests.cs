@@ -40,6 +40,27 @@ public sealed class DoctorSplitTests
             .EndWith("on m5; revision 2 and a leader on servers that are not members here (IDs 1, 2, 3).");
     }
 
+    [Fact]
+    public void Members_WithoutALeader_AreListedWithTheirOwnRevisions()
+    {
+        MemberReading[] readings = [Leaderless(1, revision: 4), Leaderless(2, revision: 7), Leaderless(3, revision: 7)];
+        var members = readings.Select(static reading => new ExaminedMember(Listed(reading.Id!.Value), reading));
+        var cluster = new ExaminedCluster(DateTimeOffset.UnixEpoch, [.. members], []) { Compared = readings };
+
+        var split = SplitChecks.Of(cluster, seen: "The members disagree.")!;
+
+        split.Text.Should().EndWith("revision 4, 0 B and no leader on m1; revision 7, 0 B and no leader on m2, m3.");
+
+        static MemberReading Leaderless(ulong id, long revision) =>
+            new(EndpointName.Parse($"http://127.0.0.1:{id}"))
+            {
+                Status = new StatusResponse
+                {
+                    Header = new ResponseHeader { MemberId = id, Revision = revision },
+                },
+            };
+    }
+
     private static Diagnosis JudgeAtTheOtherReplica()
     {
         Member[] members = [Listed(1), Listed(2), Listed(3), Listed(4, isReplica: true), Listed(5, isReplica: true)];

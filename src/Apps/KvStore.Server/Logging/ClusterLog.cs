@@ -112,7 +112,7 @@ internal sealed class ClusterLog(ILogger logger)
             AlarmKind.Corrupt when alarm.Member.IsNone =>
                 "members have different data, so the cluster refuses requests; start the members that are down, so that a majority can name the one that differs",
             AlarmKind.Corrupt =>
-                "the named member has different data, so the cluster refuses requests; remove that member, run `kvctl alarm disarm`, then add it again with an empty data directory, but keep the old one",
+                "the named member has different data, so it refuses reads, and the cluster refuses writes; stop and remove that member, run `kvctl alarm disarm`, then add it again with an empty data directory, but keep the old one",
             _ => "run `kvctl alarm disarm`",
         };
 }

@@ -224,7 +224,7 @@ internal static class AgreementChecks
             Severity.Critical,
             cluster.NameOf(odd.ID),
             $"has other data than the majority: {evidence}.",
-            $"Keep a copy of its data, which may have writes that the others lack. Then {cluster.Advice.Rejoin(odd)}"
+            $"Stop it and keep a copy of its data, which may have writes that the others lack. Then {cluster.Advice.Rejoin(odd)}"
         );
     }
 

@@ -54,7 +54,7 @@ internal static class HealthChecks
                 Ailment.AlarmRaised,
                 Severity.Critical,
                 name,
-                "the alarm CORRUPT is raised, so the cluster refuses reads and writes.",
+                $"the alarm CORRUPT is raised, so {EffectOfCorruption(cluster, alarm.Member)}.",
                 HowToEndCorruption(cluster, alarm.Member)
             ),
             AlarmType.Nospace => new Symptom(
@@ -77,12 +77,23 @@ internal static class HealthChecks
             ),
         };
 
+    /// <summary>A KvStore member refuses reads if the alarm names it, or names nobody. etcd answers them.</summary>
+    private static string EffectOfCorruption(ExaminedCluster cluster, ulong id)
+    {
+        var isGone = id != 0 && cluster.Members.All(member => member.Member.ID != id);
+        if (cluster.Advice.IsForEtcd || isGone)
+            return "the cluster refuses writes";
+        return id == 0
+            ? "the cluster refuses reads and writes"
+            : "the cluster refuses writes, and this member also refuses reads";
+    }
+
     private static string HowToEndCorruption(ExaminedCluster cluster, ulong id) =>
         cluster.Members.FirstOrDefault(member => member.Member.ID == id) switch
         {
             // Advise a rejoin only on KvStore: an etcd leader with wrong data may blame a healthy follower.
             { } named when !cluster.Advice.IsForEtcd =>
-                $"Keep a copy of its data, and {cluster.Advice.Rejoin(named.Member)} Run `kvctl alarm disarm` as soon as it is removed.",
+                $"Stop it and keep a copy of its data. Then {cluster.Advice.Rejoin(named.Member)} Run `kvctl alarm disarm` as soon as it is removed.",
             null when id != 0 => Gone,
             _ =>
                 "The alarm does not prove which member is wrong. Run `kvctl doctor --hash`, and follow the finding MembersDiffer if there is one. Then run `kvctl alarm disarm`.",

@@ -28,8 +28,8 @@ internal static class MembershipChecks
         ];
 
     /// <summary>
-    /// The chart turns the flag off for each pod's next start, without a restart. So the first processes of a sound
-    /// installation still show the flag.
+    /// The chart turns --allow-founding off without restarting the pods. So the first processes of a healthy
+    /// installation still show the flag, and get only a notice.
     /// </summary>
     private static IEnumerable<Symptom> OfFounding(ExaminedCluster cluster) =>
         from reading in cluster.Readings
@@ -326,7 +326,7 @@ internal static class MembershipChecks
         if (best is not { Status: { } status })
             return "";
         return FormattableString.Invariant(
-            $" Of the members that answer, {cluster.NameOf(best)} is the most advanced, at revision {status.Header.Revision}."
+            $" Of the members that answer, {cluster.NameOf(best)} is the most advanced, at revision {status.Header.Revision}. A member that is down may have newer data."
         );
     }
 

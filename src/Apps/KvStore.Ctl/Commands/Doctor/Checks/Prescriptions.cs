@@ -109,7 +109,7 @@ internal sealed partial class Prescriptions
         _installation == Installation.Etcd ? "Find the client that writes so much" : "Find the writer with `kvctl top`";
 
     public string MakeRoom =>
-        $"Delete keys and run `kvctl compaction REVISION --physical`{(_installation == Installation.Etcd ? " and `kvctl defrag --cluster`" : "")}, or {RaiseQuota}";
+        $"Remove old versions with `kvctl compaction REVISION --physical`{(_installation == Installation.Etcd ? " and `kvctl defrag --cluster`" : "")}. If that is not enough, delete keys and repeat it, or {RaiseQuota}";
 
     public string RaiseQuota => Set("--quota-backend-bytes", "BYTES");
 

@@ -97,7 +97,9 @@ internal static class SplitChecks
 
     private static IEnumerable<string> Reached(ExaminedCluster cluster) =>
         from reading in cluster.Compared
-        group reading by (reading.Status!.Leader, reading.Members?.Count) into part
+        // Members without a leader do not catch up with each other, so each of their revisions is a part.
+        let stuckAt = reading.Status!.Leader == 0 ? reading.Status.Header.Revision : 0
+        group reading by (reading.Status!.Leader, reading.Members?.Count, stuckAt) into part
         let newest = part.MaxBy(static reading => reading.Status!.Header.Revision)!.Status!
         let leader = part.Key.Leader == 0 ? "no leader" : $"the leader {cluster.NameOf(part.Key.Leader)}"
         let names = string.Join(", ", part.Select(cluster.NameOf))
