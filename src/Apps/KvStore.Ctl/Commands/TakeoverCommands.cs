@@ -80,6 +80,8 @@ internal static class TakeoverCommands
     {
         var files = new OsFileSystem();
         var etcd = DataDirectory.Options(call.Line);
+        if (ManagedDirectories.WarningFor(etcd.DataDirectory) is { } warning)
+            Say(call, $"warning: {warning}");
         try
         {
             return TakeoverFiles.Find(files, etcd) switch
@@ -179,7 +181,8 @@ internal static class TakeoverCommands
             }
             catch (GrpcException) when (!call.Stopping.IsCancellationRequested)
             {
-                // The endpoint's member is asked at its advertised URLs, and a failure there is reported.
+                // Ignore this endpoint. Its member is later asked at its advertised URLs, and a failure there is
+                // reported.
             }
         }
 
