@@ -24,6 +24,9 @@ public sealed class HangingMemberTests(ITestOutputHelper output)
     {
         using var cluster = await ProcessCluster.StartAsync(new() { Members = members, HasHangingDisks = true });
         var (leader, _) = await cluster.UntilSoundAsync();
+        // The leader of a new cluster proposes this ID at a tick. If that entry were committed while the disks begin to
+        // hang, a member could neither sync nor apply it, and its linearizable reads would have to wait.
+        await leader.UntilLoggedAsync("the cluster's history has an ID");
         var marked = new CallOptions
         {
             Headers = new Metadata { { "hasleader", "true" } },
