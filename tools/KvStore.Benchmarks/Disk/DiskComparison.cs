@@ -18,6 +18,9 @@ internal sealed class DiskComparison(DiskOptions options, VolumeModel volume)
     /// </summary>
     private const int FillingClients = 4;
 
+    /// <summary>A look at the members takes a second. These looks outlast a cleaner's pause and its flush.</summary>
+    private const int SteadyLooksMin = 3;
+
     /// <summary>The exit code: 1 if a trial broke off.</summary>
     public async Task<int> RunAsync()
     {
@@ -85,7 +88,7 @@ internal sealed class DiskComparison(DiskOptions options, VolumeModel volume)
         var resting = Stopwatch.StartNew();
         await generator.DrainAsync();
         await Compactions.FinishAsync(channels.All[0], generator);
-        await cluster.SettleAsync();
+        var fileBytes = await FileBytesAtRestAsync(cluster);
         var writes = new DiskWrites(
             Puts: result.Step.SinceDue.Count,
             plan.Seconds,
@@ -95,13 +98,28 @@ internal sealed class DiskComparison(DiskOptions options, VolumeModel volume)
         );
         var step = new DiskStep(result, writes, Math.Max(0, compactions.Done - 1), resting.Elapsed)
         {
-            FileBytesPerByte = await FileBytesAsync(cluster) / options.Members / (options.StoreMegabytes * 1e6),
+            FileBytesPerByte = fileBytes / options.Members / (options.StoreMegabytes * 1e6),
         };
         foreach (var note in DiskReport.Notes(step))
             Console.WriteLine($"- {note}");
         foreach (var failure in compactions.Failures)
             Console.WriteLine($"- {plan.Name}: a compaction failed: {failure}");
         return step;
+    }
+
+    /// <summary>A cleaner pauses between its rounds, so a member rests only once its files stop shrinking.</summary>
+    private static async Task<double> FileBytesAtRestAsync(MeasuredCluster cluster)
+    {
+        var bytes = double.MaxValue;
+        for (var steadyLooks = 0; steadyLooks < SteadyLooksMin; )
+        {
+            await cluster.SettleAsync();
+            var before = bytes;
+            bytes = await FileBytesAsync(cluster);
+            steadyLooks = bytes < before ? 0 : steadyLooks + 1;
+        }
+
+        return bytes;
     }
 
     /// <summary>The size of all members' stores on disk. In etcd, that is the size of the database.</summary>
@@ -123,7 +141,7 @@ internal sealed record DiskTrial(Side Side, DiskStep Best, DiskStep Scheduled);
 /// <param name="Result">What became of the puts.</param>
 /// <param name="Writes">What the puts cost the volumes.</param>
 /// <param name="Compactions">The compactions that began under the load, and succeeded.</param>
-/// <param name="UntilRest">The time from the end of the load until the members had rested for a second.</param>
+/// <param name="UntilRest">The time from the end of the load until the members were seen to rest.</param>
 internal sealed record DiskStep(StepResult Result, DiskWrites Writes, int Compactions, TimeSpan UntilRest)
 {
     public OverloadStep Puts => Result.Step;
