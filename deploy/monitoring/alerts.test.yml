@@ -193,6 +193,23 @@ tests:
         eval_time: 4h
         exp_samples: [{labels: '{alertname="SpaceRunsOut", instance="fast"}', value: 1}]
 
+  - name: waiting and refused calls fire during a flood, but not on a busy member, in a burst, or afterwards
+    interval: 1m
+    input_series:
+      - {series: 'kvstore_queue_longest_wait_seconds{instance="flooded", queue="writes"}', values: 3x20 0x20}
+      - {series: 'kvstore_queue_longest_wait_seconds{instance="busy", queue="writes"}', values: 0.6x40}
+      - {series: 'kvstore_queue_longest_wait_seconds{instance="bursts", queue="lists"}', values: 0x3 9 0x3 9 0x3 9 0x3 9 0x20}
+      - {series: 'kvstore_overload_refusals_total{instance="flooded", cause="slow_writes"}', values: 0+6000x20 120000x20}
+      - {series: 'kvstore_overload_refusals_total{instance="busy", cause="slow_client"}', values: 0+2x40}
+      - {series: 'kvstore_overload_refusals_total{instance="bursts", cause="held_writes"}', values: 0x7 90000x10 0x20}
+    promql_expr_test:
+      - expr: group by (alertname, instance) (max_over_time(ALERTS{alertstate="firing"}[40m]))
+        eval_time: 40m
+        exp_samples:
+          - {labels: '{alertname="CallsWaitLong", instance="flooded"}', value: 1}
+          - {labels: '{alertname="CallsRefused", instance="flooded"}', value: 1}
+      - {expr: ALERTS, eval_time: 30m, exp_samples: []}
+
   - name: a disk fires if it is nearly full, or will be full within hours
     interval: 5m
     input_series:

@@ -106,6 +106,22 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: {{ $value }} % of {{ $labels.grpc_method }} fail."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#requestsfail'
+      - alert: CallsWaitLong
+        # Calls wait briefly on every busy member. The median ignores bursts and single stalls.
+        expr: quantile_over_time(0.5, kvstore_queue_longest_wait_seconds[5m]) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: {{ $labels.queue }} wait {{ humanizeDuration $value }} for their turn."
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#callswaitlong'
+      - alert: CallsRefused
+        # One burst of refusals stays in the rate for only five minutes, so it does not fire.
+        expr: rate(kvstore_overload_refusals_total[5m]) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is overloaded ({{ $labels.cause }}), and refuses {{ humanize $value }} calls a second."
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#callsrefused'
       - alert: DiskLow
         # A large disk may be full to that part and still have room for weeks. A merge takes space for minutes, so the trend is that of two hours.
         expr: >-
