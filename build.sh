@@ -28,7 +28,7 @@ Develop
   build                      build everything, and kvctl as a native program into .cache/kvctl
   format [PATH...]           format all C#, or these files and folders, with CSharpier
   lint                       check the C# with its formatter and analyzers, and the scripts, the Go, the Ansible
-                             collection, the Helm chart and the workflows; installs the checkers
+                             collection, the Helm chart, the notices of licences and the workflows; installs the checkers
   docs [serve]               make the site of the manual in .cache/site, and fail on a broken link; `serve` then shows
                              it at 127.0.0.1:8080
   kubernetes-table           make the decoder's table of Kubernetes' fields from Debian's newest packages, and check it
@@ -236,6 +236,7 @@ test_machines() {
   [[ "$classes" != *Helm* ]] || { need_helm && need_coredns; } || say "the test of the Helm chart will fail"
   [[ "$classes" != *ImageTests* && "$classes" != *Compose* ]] || { command -v podman-compose >/dev/null && [ -e /usr/lib/cni/dnsname ]; } ||
     install_packages "to test the Compose file" podman-compose golang-github-containernetworking-plugin-dnsname aardvark-dns || say "the test of Compose will fail"
+  [[ "$classes" != *Publishing* ]] || need_publishing_tools
   package
   # shellcheck disable=SC2013 # names of projects have no spaces
   for project in $(cut -d/ -f3 <<<"$classes" | sort -u); do
@@ -282,6 +283,9 @@ lint() {
   build KvStore.sln --force
   ! grep -E 'warning NU190[1-4]' "$CACHE/build.log" | sort -u >&2 || die "update the packages above, which have known vulnerabilities"
   say "the analyzers found no fault in the C#"
+  need_program jq "to gather the notices"
+  deploy/package/notices.sh >/dev/null || die "a release would lack the notices of a dependency"
+  say "each dependency of the programs has its notice"
   need_program shellcheck "to check the shell scripts"
   mapfile -t scripts < <(git grep --untracked -InE '^(#!.*[/ ](ba)?sh|# shellcheck shell=bash)$' | sed -n 's/:1:.*//p')
   [ "${#scripts[@]}" != 0 ] || die "no scripts were found; 'lint' needs a git clone"

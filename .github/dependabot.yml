@@ -1,7 +1,7 @@
 version: 2
 updates:
   - package-ecosystem: nuget
-    directories: [/, /deploy/package]
+    directory: /
     schedule: {interval: weekly}
     groups:
       # When these get a new patch, raise CurrentRuntime in src/Apps/AheadOfTime.props, too.

@@ -3,7 +3,7 @@
 
 csharpier() {
   need_dotnet
-  dotnet tool restore >/dev/null || die "CSharpier could not be downloaded"
+  dotnet tool restore >/dev/null || die "the tools in .config/dotnet-tools.json could not be downloaded"
   dotnet csharpier "$@"
 }
 

@@ -1,4 +1,4 @@
-# A tag vVERSION publishes that commit as release VERSION. `./build.sh version` prints the number to use.
+# A tag vVERSION publishes that commit as release VERSION. docs/internals/RELEASING.md has the steps and the settings.
 name: Release
 
 on:
@@ -20,40 +20,79 @@ jobs:
       # The tests with real faults make namespaces and mounts.
       options: --init --privileged
     steps:
+      - if: vars.REGISTRY_HOST == ''
+        run: echo "::error::Set the variable REGISTRY_HOST, as docs/internals/RELEASING.md says." && exit 1
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/setup
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
       - run: test "v$(./build.sh version)" = "$GITHUB_REF_NAME"
       - run: ./build.sh lint
       - run: ./build.sh test
       - run: ./build.sh test-e2e
       - run: ./build.sh package
       - run: ./build.sh test-arm64
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: release
           path: artifacts
+          overwrite: true
 
-  # Only this job may write, and it runs no code of the repository.
+  # Only this job may write. Of the repository's code it runs only push-release.sh. Each step may be repeated.
   publish:
     needs: package
+    # This runner has skopeo, helm, jq and gh.
     runs-on: ubuntu-24.04
+    timeout-minutes: 30
     permissions:
       contents: write
+      packages: write
       id-token: write
       attestations: write
+    env:
+      REGISTRY: ${{ vars.REGISTRY_HOST }}/${{ github.repository }}
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-dotnet@v5
+        with:
+          global-json-file: global.json
+      - uses: actions/download-artifact@v8
         with:
           name: release
+          path: artifacts
+      - name: Push the images, the chart and the NuGet packages
+        run: deploy/package/push-release.sh artifacts "${GITHUB_REF_NAME#v}" "$REGISTRY"
+        env:
+          REGISTRY_USER: ${{ github.actor }}
+          REGISTRY_PASSWORD: ${{ github.token }}
+          NUGET_SOURCE: ${{ vars.NUGET_SOURCE }}
+          NUGET_API_KEY: ${{ secrets.NUGET_API_KEY }}
       - name: Put the files of both processors side by side
+        working-directory: artifacts
         run: cat arm64/SHA256SUMS >>SHA256SUMS && mv arm64/kvstore* . && rm -r arm64 && sha256sum --check SHA256SUMS
       - uses: actions/attest-build-provenance@v3
+        # Most plans offer attestations only to public repositories.
+        if: ${{ !github.event.repository.private }}
         with:
-          subject-checksums: SHA256SUMS
-      - run: gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --verify-tag --generate-notes ./*
+          subject-checksums: artifacts/SHA256SUMS
+      - name: Make the release's page, which stays a draft until it has all files
+        run: |
+          cat >notes.md <<TEXT
+          [The changelog]($GITHUB_SERVER_URL/$GH_REPO/blob/$TAG/CHANGELOG.md) says what is new, and what you must do.
+
+          The registry of the images and the Helm chart is \`${REGISTRY,,}\`.
+          TEXT
+          if ! is_draft=$(gh release view "$TAG" --json isDraft --jq .isDraft); then
+            gh release create "$TAG" --verify-tag --notes-file notes.md artifacts/*
+          elif [ "$is_draft" = true ]; then
+            gh release upload "$TAG" --clobber artifacts/*
+            gh release edit "$TAG" --draft=false
+          fi
         env:
           GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+          TAG: ${{ github.ref_name }}

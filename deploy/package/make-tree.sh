@@ -36,10 +36,14 @@ cp "$root/deploy/package/kvstore.env" "$tree/share/kvstore/kvstore.env"
 cp "$root/deploy/systemd/kvstore.env" "$tree/share/kvstore/member.env"
 cp -r "$root/deploy/monitoring" "$tree/share/kvstore/"
 sed -i "s|file:///usr/share|file://$prefix/share|" "$tree"/share/kvstore/monitoring/*.yml
+manual=$tree/share/doc/kvstore
 # All pages, because they link to each other.
-cp -r "$root/LICENSE" "$root"/docs/* "$tree/share/doc/kvstore/"
-"$here/notices.sh" >"$tree/share/doc/kvstore/THIRD-PARTY-NOTICES"
-"$root/eng/moved-pages.sh" "$tree/share/doc/kvstore"
+cp -r "$root/LICENSE" "$root"/docs/* "$manual/"
+# The changelog lies above docs/ in the repository, but among the pages here, so the links between them change.
+sed 's|](docs/|](|g' "$root/CHANGELOG.md" >"$manual/CHANGELOG.md"
+find "$manual" -name '*.md' -exec sed -i 's|\.\./CHANGELOG\.md|CHANGELOG.md|g' {} +
+"$here/notices.sh" >"$manual/THIRD-PARTY-NOTICES"
+"$root/eng/moved-pages.sh" "$manual"
 
 if [ "$prefix" = /usr ]; then zsh=vendor-completions; else zsh=site-functions; fi
 mkdir -p "$tree/share/zsh/$zsh"

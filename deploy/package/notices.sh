@@ -71,6 +71,7 @@ runtime() {
 echo 'KvStore contains the following works of others. The texts of their licences are at the end.'
 nuget_packages
 rocksdb
+entry "The definitions of etcd's API, and its names and messages" Apache-2.0 'Copyright The etcd Authors'
 entry "The fields of Kubernetes' API" Apache-2.0 'Copyright The Kubernetes Authors'
 runtime
 heading Apache-2.0

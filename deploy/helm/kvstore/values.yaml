@@ -14,7 +14,7 @@ founded: false
 # true: a member gets a change only when you delete its pod. Use it for a change that mends a member which is down, and take it out afterwards.
 manualRestarts: false
 
-# global.storageClass, global.imageRegistry and global.imagePullSecrets work as in Bitnami's charts, but `storage.className` and a registry in
+# global.storageClass, global.imageRegistry and global.imagePullSecrets work as in Bitnami's charts, but `storage.className` and a registry of your own in
 # `image.repository` come first. An installed release keeps its storage class and its registry.
 
 image:

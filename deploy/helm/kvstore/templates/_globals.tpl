@@ -18,12 +18,17 @@ Earlier charts ignored the global values, so an installed release keeps the stor
 {{- end -}}
 {{- end -}}
 
-{{/* The image without its tag. global.imageRegistry takes the place of `localhost`, or is put before a repository that names no registry. */}}
+{{/*
+The image without its tag. global.imageRegistry takes the place of `localhost` or of the registry in which the chart is
+published, or is put before a repository that names no registry.
+*/}}
 {{- define "kvstore.repository" -}}
 {{- $name := include "kvstore.name" . -}}
 {{- $own := .Values.image.repository -}}
 {{- $registry := (.Values.global).imageRegistry | default "" | toString | trimSuffix "/" -}}
-{{- if or (not $registry) (regexMatch "^[^/]*[.:][^/]*/" $own) -}}
+{{- $default := print .Chart.Annotations.defaultRegistry "/" -}}
+{{- $hasOwnRegistry := and (regexMatch "^[^/]*[.:][^/]*/" $own) (not (hasPrefix $default $own)) -}}
+{{- if or (not $registry) $hasOwnRegistry -}}
 {{- $own -}}
 {{- else -}}
 {{- /* The pods outlive their StatefulSet while the volumes are enlarged. */ -}}
@@ -32,7 +37,7 @@ Earlier charts ignored the global values, so an installed release keeps the stor
 {{- if hasPrefix (print $own ":") $running -}}
 {{- $own -}}
 {{- else if regexMatch "^[A-Za-z0-9][A-Za-z0-9._:/-]*$" $registry -}}
-{{- $registry }}/{{ trimPrefix "localhost/" $own -}}
+{{- $registry }}/{{ $own | trimPrefix $default | trimPrefix "localhost/" -}}
 {{- else -}}
 {{- fail (printf "global.imageRegistry is %q; write a host, perhaps with a port and a path" $registry) -}}
 {{- end -}}

@@ -58,7 +58,17 @@ public sealed class ReleaseFilesTests
         var read = $"{unpack} | tar -xO --wildcards '*/THIRD-PARTY-NOTICES'";
         var notices = await Host.RunAsync("sh", "-c", read, Release.FileOf(pattern));
         notices.Should().ContainAll("google.protobuf/", "snappy, inside", "ASP.NET Core", "== BSD-3-Clause ==");
-        notices.Should().Contain("The AWS SDK for .NET includes");
+        notices.Should().ContainAll("The AWS SDK for .NET includes", "The etcd Authors");
+    }
+
+    [Theory]
+    [InlineData("operate/upgrade.md", "](../CHANGELOG.md)")]
+    [InlineData("CHANGELOG.md", "](operate/upgrade.md)")]
+    public async Task InstalledManual_AndChangelog_LinkToEachOther(string page, string link)
+    {
+        var archive = Release.FileOf("*-linux-*.tar.gz");
+        var text = await Host.RunAsync("tar", "-xzOf", archive, "--wildcards", $"*/share/doc/kvstore/{page}");
+        text.Should().Contain(link);
     }
 
     [Fact]
