@@ -136,21 +136,23 @@ need_go() {
 # Go drops the "v3" of their import paths only for a program that lies in GOPATH and has a go.mod.
 go_tool() {
   local roots=("$CACHE"/go/usr/lib/go-1.*) libraries="$CACHE/go/usr/share/gocode"
-  mkdir -p "$libraries/src/go-client"
+  mkdir -p "$libraries/src/go-client/example"
+  awk '/^```/ { inside = ($0 == "```go"); next } inside' docs/concepts/software.md >"$libraries/src/go-client/example/main.go"
   cp tests/KvStore.Faults/Clients/go/main.go "$libraries/src/go-client"
   echo 'module go-client' >"$libraries/src/go-client/go.mod"
   (cd -P "$libraries/src/go-client" && GOROOT=${roots[0]} GOPATH=$(cd -P ../.. && pwd) GOCACHE="$CACHE/go/cache" \
     GO111MODULE=off GOFLAGS='' GOENV=off GOTOOLCHAIN=local CGO_ENABLED=0 "${roots[0]}/bin/$1" "${@:2}")
 }
 
-# The clients and tools of the tests with real faults (docs/internals/testing/faults.md).
+# The clients and tools of the tests with real faults (docs/internals/testing/faults.md), and of the manual's examples.
 need_fault_tools() {
   PATH=$PATH:/usr/sbin
-  { hash ip nft mkfs.ext4 && /usr/bin/python3 -c 'import grpc'; } 2>/dev/null ||
-    install_packages "for the tests with real faults" iproute2 nftables e2fsprogs python3-grpcio ||
-    die "install iproute2, nftables, e2fsprogs and python3-grpcio, then run this command again"
+  { hash curl ip nft mkfs.ext4 && /usr/bin/python3 -c 'import etcd3gw, grpc'; } 2>/dev/null ||
+    install_packages "for the tests with real faults" curl iproute2 nftables e2fsprogs python3-etcd3gw python3-grpcio ||
+    die "install curl, iproute2, nftables, e2fsprogs, python3-etcd3gw and python3-grpcio, then run this command again"
   need_go
   go_tool go build -o "$CACHE/go/go-client" . || die "the program with etcd's Go client could not be built"
+  go_tool go build -o "$CACHE/go/go-example" ./example || die "the Go example of docs/concepts/software.md could not be built"
 }
 
 # The benchmarks' modelled volumes are loop devices over a file of FUSE.
@@ -254,6 +256,16 @@ need_helm() {
   command -v micromamba >/dev/null 2>&1 || { command -v helm >/dev/null 2>&1; return; }
   say "fetching Helm for the chart"
   micromamba create -y -q -p "$CACHE/helm" -c conda-forge kubernetes-helm=4 >/dev/null
+}
+
+# The registry is only unpacked, because its package would start a service.
+need_publishing_tools() {
+  local program
+  for program in skopeo openssl python3; do need_program "$program" "to test the publishing of a release"; done
+  need_helm || die "install helm or micromamba, then run this command again"
+  [ ! -x "$CACHE/registry/usr/bin/docker-registry" ] || return 0
+  unpack_debian "$CACHE/registry" "-o APT::Sandbox::User=root" docker-registry ||
+    die "docker-registry could not be downloaded"
 }
 
 # The cluster's DNS for the test of the chart.

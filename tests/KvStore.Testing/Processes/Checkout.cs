@@ -25,6 +25,9 @@ public static class Checkout
     /// <summary>The program that makes calls with etcd's Go client, for the tests with real faults.</summary>
     public static string GoClient => Peer("KVSTORE_GO_CLIENT_DIR", ".cache/go", "go-client");
 
+    /// <summary>The Go program of docs/concepts/software.md, which build.sh compiles.</summary>
+    public static string GoExample => Peer("KVSTORE_GO_CLIENT_DIR", ".cache/go", "go-example");
+
     /// <summary>Prometheus' own checker of alert rules.</summary>
     public static string Promtool => Peer("KVSTORE_PROMTOOL_DIR", ".cache/prometheus/usr/bin", "promtool");
 
