@@ -9,6 +9,7 @@
   items:
   - {name: Guarantees, href: concepts/guarantees.md}
   - {name: KvStore and etcd, href: concepts/etcd.md}
+  - {name: What runs on KvStore, href: concepts/software.md}
   - {name: Memory, href: concepts/memory.md}
   - {name: Performance, href: concepts/performance.md}
 - name: Operate
@@ -35,7 +36,15 @@
   - {name: Ansible, href: operate/ansible.md}
   - {name: Compose, href: operate/compose.md}
 - name: Troubleshoot
-  href: troubleshoot/index.md
+  items:
+  - {name: Find your symptom, href: troubleshoot/index.md}
+  - {name: A majority is lost, href: troubleshoot/majority.md}
+  - {name: A member with the wrong data, href: troubleshoot/wrong-data.md}
+  - {name: Members differ, href: troubleshoot/members-differ.md}
+  - {name: Out of space, href: troubleshoot/space.md}
+  - {name: Overload, href: troubleshoot/overload.md}
+  - {name: Slow or damaged disks, href: troubleshoot/disks.md}
+  - {name: Rescue writes, href: troubleshoot/rescue.md}
 - name: Develop
   items:
   - {name: The command line, href: develop/kvctl.md}

@@ -18,6 +18,12 @@ public static partial class OperationsGuide
         "operate/move",
         "operate/monitor",
         "troubleshoot/index",
+        "troubleshoot/majority",
+        "troubleshoot/wrong-data",
+        "troubleshoot/members-differ",
+        "troubleshoot/space",
+        "troubleshoot/overload",
+        "troubleshoot/disks",
         "reference/procedures",
     ];
 
@@ -25,8 +31,8 @@ public static partial class OperationsGuide
         _pages.Select(page => File.ReadAllText(Path.Combine(Checkout.Root, $"docs/{page}.md")))
     );
 
-    /// <summary>The text of the operator's guide, without the code blocks that run Ansible playbooks.</summary>
-    public static string Text { get; } = Playbook().Replace(_whole, "");
+    /// <summary>The text of the operator's guide, without the blocks that run playbooks or show output.</summary>
+    public static string Text { get; } = ShownOutput().Replace(Playbook().Replace(_whole, ""), "");
 
     /// <summary>
     /// The commands of the guide's code blocks named <c>ansible-PLAYBOOK</c>, keyed by the playbook's name.
@@ -52,4 +58,7 @@ public static partial class OperationsGuide
 
     [GeneratedRegex(@"^```sh ansible-(\S+)\n(.*?)^```$", RegexOptions.Multiline | RegexOptions.Singleline)]
     private static partial Regex Playbook();
+
+    [GeneratedRegex(@"^```text\n.*?^```$", RegexOptions.Multiline | RegexOptions.Singleline)]
+    private static partial Regex ShownOutput();
 }
