@@ -61,6 +61,31 @@ public sealed class DoctorSplitTests
             };
     }
 
+    /// <summary>
+    /// After --force-new-cluster, etcd may connect to its former peers while it replays its log. It then removes those
+    /// peers, but its metrics go on to call them active.
+    /// </summary>
+    [Theory]
+    [InlineData(false, 1)]
+    [InlineData(true, 0)]
+    public void PeerUrl_ThatLooksUnreachable_IsReported_UnlessItsMemberHasSeceded(bool hasSeceded, int findings)
+    {
+        var voter = new MemberReading(EndpointName.Parse("http://127.0.0.1:1"))
+        {
+            Status = new StatusResponse { Header = new ResponseHeader { MemberId = 1 } },
+            Metrics = new MetricsPage("etcd_network_active_peers{Local=\"1\",Remote=\"5\"} 0\n"),
+        };
+        var unreached = Recovered(rivals: []) with
+        {
+            Members = hasSeceded ? [Listed(5)] : [Listed(1), Listed(5)],
+            Metrics = new MetricsPage("etcd_network_active_peers{Local=\"5\",Remote=\"1\"} 1\n"),
+        };
+        ExaminedMember[] members = [new(Listed(1), voter), new(Listed(5), unreached)];
+        var cluster = new ExaminedCluster(DateTimeOffset.UnixEpoch, members, []);
+
+        PeerUrlChecks.OfOneWay(cluster).Should().HaveCount(findings);
+    }
+
     private static Diagnosis JudgeAtTheOtherReplica()
     {
         Member[] members = [Listed(1), Listed(2), Listed(3), Listed(4, isReplica: true), Listed(5, isReplica: true)];

@@ -12,7 +12,8 @@ internal static class PeerUrlChecks
 
     public static IEnumerable<Symptom> OfOneWay(ExaminedCluster cluster)
     {
-        foreach (var member in cluster.Members)
+        // A member that has seceded must not be reconnected. etcd's metrics may still call its former peers active.
+        foreach (var member in cluster.Members.Where(member => !cluster.HasSeceded(member)))
         {
             var callers = cluster
                 .Readings.Where(caller => caller.Id != member.Member.ID && CannotConnect(caller, member))
