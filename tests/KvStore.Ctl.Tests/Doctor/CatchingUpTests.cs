@@ -28,7 +28,8 @@ public sealed class CatchingUpTests : IDisposable
             {
                 Members = 1,
                 HasLinks = true,
-                Flags = static _ => ["--snapshot-count=5", "--snapshot-catchup-entries=2"],
+                // A joiner that stalls for an election timeout would be reported as unable to catch up.
+                Flags = static _ => ["--snapshot-count=5", "--snapshot-catchup-entries=2", "--election-timeout=5000"],
             }
         );
         var leader = cluster.Members[0];

@@ -133,4 +133,26 @@ internal sealed record Consultation(int ExitCode, string Output)
         last.Names.Should().Equal(names, last.Output.Replace('{', '(').Replace('}', ')'));
         return last;
     }
+
+    /// <summary>
+    /// Reruns doctor until its only finding has this name and a text that matches the pattern. A finding can rest on
+    /// other evidence for a moment, for example while a member stalls.
+    /// </summary>
+    public static async Task<Consultation> UntilTextAsync(
+        string name,
+        string pattern,
+        string endpoints,
+        string ignored,
+        params string[] words
+    )
+    {
+        using var limit = new CancellationTokenSource(Timeouts.Longer);
+        var last = await Until.ResultAsync(
+            () => UntilAsync([name], endpoints, ignored, words),
+            found => Regex.IsMatch(found.TextOf(name), pattern) || limit.IsCancellationRequested,
+            Timeout.InfiniteTimeSpan
+        );
+        last.TextOf(name).Should().MatchRegex(pattern);
+        return last;
+    }
 }

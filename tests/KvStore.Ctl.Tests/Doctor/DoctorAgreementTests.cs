@@ -71,20 +71,11 @@ public sealed class DoctorAgreementTests : IDisposable
 
         // Doctor compares revisions and hashes only while the Raft log is idle. etcd appends entries after its start,
         // so the test retries.
-        var found = await UntilAsync(["MembersDiffer"], members[0].Endpoint, Usual);
-        await Until.TrueAsync($"doctor says '{evidence}'", async () =>
-        {
-            found = await UntilAsync(["MembersDiffer"], members[0].Endpoint, Usual);
-            return found.TextOf("MembersDiffer").Contains(evidence, StringComparison.Ordinal);
-        });
-        (found.ExitCode, found.TextOf("MembersDiffer"))
-            .Should()
-            .Match<(int Code, string Text)>(seen =>
-                seen.Code == 2
-                && seen.Text.StartsWith("m3: has other data than the majority")
-                && seen.Text.Contains(evidence)
-            );
+        var pattern = $"^m3: has other data than the majority.*{evidence}";
+        var found = await UntilTextAsync("MembersDiffer", pattern, members[0].Endpoint, Usual);
+        found.ExitCode.Should().Be(2);
 
+        await KillAndAwaitLeaderAsync(members[2]);
         await RejoinAsync(members[2], await found.FollowAsync("MembersDiffer", members[0].Endpoint, "member"));
         (await UntilAsync([], members[0].Endpoint, Usual)).Unchecked.Should().NotContainMatch("*hash*");
     }
@@ -105,12 +96,8 @@ public sealed class DoctorAgreementTests : IDisposable
         await members[2].KillAsync();
         var restarted = (await StartAsync(members[2].With()))[0];
         await Until.TrueAsync(() => restarted.Process.Errors.Contains("have different data", StringComparison.Ordinal));
-        var found = await UntilAsync(["MembersDiffer"], endpoint, Usual);
-        await Until.TrueAsync("doctor names the member", async () =>
-        {
-            found = await UntilAsync(["MembersDiffer"], endpoint, Usual);
-            return Regex.IsMatch(found.TextOf("MembersDiffer"), "^m3: .* m3 and m[12] have applied different changes");
-        });
+        const string Pattern = "^m3: .* m3 and m[12] have applied different changes";
+        var found = await UntilTextAsync("MembersDiffer", Pattern, endpoint, Usual);
 
         await RejoinAsync(restarted, await found.FollowAsync("MembersDiffer", endpoint, "member"));
         await Until.TrueAsync("m1 agrees with both peers", async () =>
@@ -149,7 +136,7 @@ public sealed class DoctorAgreementTests : IDisposable
             .Should()
             .EndWith(isEtcd ? "the cluster refuses writes." : "refuses writes, and this member also refuses reads.");
         found.AdviceOf("AlarmRaised").Contains("member remove", StringComparison.Ordinal).Should().Be(!isEtcd);
-        await members[2].KillAsync();
+        await KillAndAwaitLeaderAsync(members[2]);
         var settings = await found.FollowAsync(followed, endpoint, "member");
         await RejoinAsync(members[2], settings, () => found.FollowAsync("AlarmRaised", endpoint, "alarm"));
         await UntilAsync([], endpoint, Usual);
@@ -177,14 +164,11 @@ public sealed class DoctorAgreementTests : IDisposable
                 await client.Kv.PutAsync("busy", "");
         });
 
-        var found = await UntilAsync(["MembersDiffer"], members[0].Endpoint, Usual + ",SpaceRunsOut", "--interval=1s");
+        const string Pattern = @"the revision is the highest on m1, m2; lower than before on m3\.$";
+        await UntilTextAsync("MembersDiffer", Pattern, members[0].Endpoint, Usual + ",SpaceRunsOut", "--interval=1s");
 
         await writing.CancelAsync();
         await writer;
-        found
-            .TextOf("MembersDiffer")
-            .Should()
-            .EndWith("the revision is the highest on m1, m2; lower than before on m3.");
     }
 
     [Fact]
@@ -216,8 +200,11 @@ public sealed class DoctorAgreementTests : IDisposable
             .. plain.Select(member => member.With($"--advertise-client-urls=http://{silent.LocalEndpoint}")),
         ]);
 
+        var advertised = Regex.Escape($"{silent.LocalEndpoint}");
         var seen = await Task.WhenAll(
-            members.Select(static member => UntilAsync(["Unreachable"], member.Endpoint, Usual, "--command-timeout=3s"))
+            members.Select(member =>
+                UntilTextAsync("Unreachable", advertised, member.Endpoint, Usual, "--command-timeout=3s")
+            )
         );
 
         seen.Should().OnlyContain(static found => found.ExitCode == 1);
@@ -296,7 +283,9 @@ public sealed class DoctorAgreementTests : IDisposable
     [Fact]
     public async Task Followers_WithoutALink_AreFound_AndSoIsALeadershipThatMovesOften()
     {
-        var members = await StartAsync(await MakeAsync(isEtcd: false));
+        // m1 must stay the leader once the followers have no link, so a short stall must not cause an election.
+        var options = new ProcessClusterOptions { Flags = static _ => ["--election-timeout=5000"] };
+        var members = await StartAsync(await MakeAsync(options));
         var all = string.Join(',', members.Select(static member => member.Endpoint));
         using var client = ClientOf(members[0]);
         var ids = (await client.Cluster.ListAsync(new()))
@@ -322,7 +311,7 @@ public sealed class DoctorAgreementTests : IDisposable
         await UntilAsync([], all, Usual + ",PeerUrlUnreachable");
 
         await Task.WhenAll(Cluster.Members.Select(static member => member.KillAsync()));
-        await StartAsync([.. members.Select(static member => member.With("--election-timeout=3000"))]);
+        await StartAsync([.. members.Select(static member => member.With())]);
         await UntilAsync([], all, $"{Open},LogSyncSlow,StoreWriteSlow,PeersSlow,DiskLow");
     }
 
@@ -406,12 +395,27 @@ public sealed class DoctorAgreementTests : IDisposable
             restored.ExitCode.Should().Be(0, restored.Errors);
         }
 
-        // m3 starts last so that it does not lead: etcd loses a membership change that is forwarded to a leader that
-        // has just been removed.
         await StartAsync(members[..2]);
         await StartAsync(members[2]);
         return members;
     }
+
+    /// <summary>
+    /// Kills a member, and waits until m1 knows a living leader. etcd loses a membership change that it forwards to a
+    /// dead or removed leader.
+    /// </summary>
+    private async Task KillAndAwaitLeaderAsync(ServerProcess member)
+    {
+        var killedId = (await StatusOfAsync(member)).Header.MemberId;
+        await member.KillAsync();
+        await Until.ResultAsync(
+            () => StatusOfAsync(Cluster.Members[0]),
+            status => status.Leader != 0 && status.Leader != killedId
+        );
+    }
+
+    private async Task<StatusResponse> StatusOfAsync(ServerProcess member) =>
+        await Cluster.ChannelOf(member).UnaryAsync(GrpcPaths.Status, new StatusRequest(), StatusResponse.Parser);
 
     private async Task<string> SnapshotAsync(string value, int furtherPuts, bool isCompacted = false)
     {
