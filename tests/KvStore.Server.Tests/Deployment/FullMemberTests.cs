@@ -169,12 +169,14 @@ public sealed class FullMemberTests
                 .Where(sample => MattersTo(steps, sample))
         )
         {
+            // Other programs share this machine's disk, so the replay shows the disk as empty.
+            var replayed = sample.Replace("_disk_free_bytes", "_disk_size_bytes", StringComparison.Ordinal);
             var values = string.Join(
                 ' ',
                 steps.Select(step =>
                     string.Create(
                         CultureInfo.InvariantCulture,
-                        $"{(sample == "up" ? 1 : step.Page[sample]):F9}x{StepMinutes - 1}"
+                        $"{(sample == "up" ? 1 : step.Page[replayed]):F9}x{StepMinutes - 1}"
                     )
                 )
             );

@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
@@ -40,15 +41,15 @@ public sealed class HangingMemberTests(ITestOutputHelper output)
             cluster.DiskOf(member).HangLog();
         var put = cluster.ChannelOf(leader).PutAsync("a", "slow");
 
-        // Wait until the leader reports that its disk has hung for 4 s. A member that wrongly evicted its clients would
-        // have ended their watches by then.
+        // Wait until the leader reports that its disk has hung for 4 s or more. A member that wrongly evicted its
+        // clients would have ended their watches by then.
         await Until.TrueAsync(
             async () =>
             {
                 var status = await cluster
                     .ChannelOf(leader)
                     .UnaryAsync(GrpcPaths.Status, new StatusRequest(), StatusResponse.Parser);
-                if (status.Errors.Any(static error => error.EndsWith(" 4s", StringComparison.Ordinal)))
+                if (status.Errors.Any(static error => Regex.IsMatch(error, @" ([4-9]|\d\d)s$")))
                     return true;
                 put.IsCompleted.Should().BeFalse();
                 return false;

@@ -31,7 +31,8 @@ public sealed class RescueTests : IDisposable
     {
         var probe = await ChildProcess.RunAsync("unshare", ["-rn", "true"]);
         Assert.SkipWhen(probe.ExitCode != 0, "this user cannot make a namespace");
-        using var cluster = await ProcessCluster.StartAsync(new());
+        // The writes below are not repeated, so a short stall must not cause an election.
+        using var cluster = await ProcessCluster.StartAsync(new() { Flags = static _ => ["--election-timeout=5000"] });
         var member = cluster.Members[0];
         foreach (
             var command in new[] { "put lost old", "user add root:pw", "user grant-role root root", "auth enable" }

@@ -25,7 +25,7 @@ public sealed class MissingLibraryTests : IDisposable
     [Fact]
     public async Task Server_Alone_SaysWhatToDo_AndStartsOnceThatIsDone()
     {
-        using var member = CopiedMember();
+        using var member = await CopyMemberAsync();
         await AssertStartIsRefusedAsync(member, Missing);
         AssertRefusal(await ChildProcess.RunAsync(member.Program, ["check", .. member.Arguments]), Missing);
         (await ChildProcess.RunAsync(member.Program, ["--version"])).ExitCode.Should().Be(0);
@@ -41,7 +41,7 @@ public sealed class MissingLibraryTests : IDisposable
     [InlineData(0, 1_000_000, "the file is incomplete")]
     public async Task Server_WithAPartOfTheLibrary_GivesTheReason(int start, int length, string reason)
     {
-        using var member = CopiedMember();
+        using var member = await CopyMemberAsync();
         var whole = await File.ReadAllBytesAsync(RealLibrary);
         await File.WriteAllBytesAsync(_programs.Combine(Library), whole.AsMemory(start, length));
 
@@ -51,7 +51,7 @@ public sealed class MissingLibraryTests : IDisposable
     [Fact]
     public async Task Server_WithTheLibrariesOfTheSystem_TakesOnlyANewOne()
     {
-        using var member = CopiedMember();
+        using var member = await CopyMemberAsync();
         var old = await HangingDisk.CompileAsync("void rocksdb_writebatch_create(void) {}");
         await File.WriteAllBytesAsync(_system.Combine(Library), old);
         await AssertStartIsRefusedAsync(member, "librocksdb.so: older than 9.4");
@@ -70,33 +70,39 @@ public sealed class MissingLibraryTests : IDisposable
     [InlineData("hashkv backup.db")]
     public async Task Kvctl_Alone_RefusesToOpenAStore(string command)
     {
-        AssertRefusal(await CopiedKvctl().RunAsync(command.Split(' ')), Missing);
+        var kvctl = await CopyKvctlAsync();
+        AssertRefusal(await kvctl.RunAsync(command.Split(' ')), Missing);
     }
 
     [Fact]
     public async Task Kvctl_Alone_StillMaintainsARunningMember()
     {
         using var cluster = await ProcessCluster.StartAsync(new() { Members = 1 });
-        var kvctl = CopiedKvctl() with { Flags = cluster.Ctl().Flags };
+        var kvctl = await CopyKvctlAsync() with { Flags = cluster.Ctl().Flags };
 
         await kvctl.SucceedAsync("defrag");
         await kvctl.SucceedAsync("snapshot", "save", "backup.db");
         await kvctl.SucceedAsync("snapshot", "status", "backup.db");
     }
 
-    private ServerProcess CopiedMember() =>
+    private async Task<ServerProcess> CopyMemberAsync() =>
         ServerProcess
-            .OneMember(CopyWithoutLibrary(Checkout.Server), _work.Combine("data"))
+            .OneMember(await CopyWithoutLibraryAsync(Checkout.Server), _work.Combine("data"))
             .With("--log-outputs", $"stderr,{_work.Combine("log")}")
             .In(new Dictionary<string, string> { ["LD_LIBRARY_PATH"] = _system.Path });
 
-    private Kvctl CopiedKvctl() => new() { Program = CopyWithoutLibrary(Checkout.Ctl), Folder = _work.Path };
+    private async Task<Kvctl> CopyKvctlAsync() =>
+        new() { Program = await CopyWithoutLibraryAsync(Checkout.Ctl), Folder = _work.Path };
 
     /// <summary>Copies the other files of the folder too, because a program that is not native needs them.</summary>
-    private string CopyWithoutLibrary(string program)
+    private async Task<string> CopyWithoutLibraryAsync(string program)
     {
-        foreach (var file in Directory.GetParent(program)!.GetFiles().Where(static file => file.Name != Library))
-            file.CopyTo(_programs.Combine(file.Name));
+        var folder = Path.GetDirectoryName(program)!;
+        var files = Directory.GetFiles(folder).Where(static file => Path.GetFileName(file) != Library);
+        // If this process wrote the executable, a child that another test is starting could inherit the open file, and
+        // the program would fail to start (ETXTBSY).
+        var copied = await ChildProcess.RunAsync("cp", [.. files, _programs.Path]);
+        copied.Errors.Should().BeEmpty();
         return _programs.Combine(Path.GetFileName(program));
     }
 
