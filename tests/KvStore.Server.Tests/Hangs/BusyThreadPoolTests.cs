@@ -20,8 +20,8 @@ public sealed class BusyThreadPoolTests
         static void hold(void) {
             char thread[16] = "";
             prctl(PR_GET_NAME, thread);
-            if (strcmp(thread, ".NET TP Worker") != 0) return;
-            while (access(getenv("BUSY_FILE"), F_OK) == 0) usleep(50000);
+            int is_pool_thread = strcmp(thread, ".NET TP Worker") == 0;
+            while (is_pool_thread && access(getenv("BUSY_FILE"), F_OK) == 0) usleep(50000);
         }
 
         ssize_t recv(int fd, void *to, size_t length, int flags) {

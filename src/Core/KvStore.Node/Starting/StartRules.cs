@@ -31,7 +31,8 @@ public static class StartRules
             return wish;
         if (FenceRules.OfEmpty(facts, plan, stored) is { } fence)
             return BehindFence(wish, fence, facts, isRaisedNow: !ReferenceEquals(fence, stored)) with { Fence = fence };
-        // A listed name refuses the join, but raises no fence: a founding member has its name before it has ever run.
+        // If the cluster lists this member with a name, the member has probably run before, so refuse the join. Raise
+        // no fence, because a founding member has its name before it has ever run.
         var hasName = plan.Members.Any(member => member.Id == plan.Self && member.IsStarted);
         return facts.State == InitialState.Existing && hasName
             ? new Refuse(FenceReasons.DataIsGone(plan.Self, facts.DataDirectory))

@@ -54,8 +54,8 @@ internal sealed class CallerServices(GrpcCall call)
     }
 
     /// <summary>
-    /// Retries the read if users or roles change during it, so that a waiter keeps its place in a lock's queue. It does
-    /// not retry until the user is known without the token, because the token itself may be outdated.
+    /// Retries the read if users or roles change during it, so that a waiter keeps its place in a lock's queue. It
+    /// retries only if an earlier nested call has identified the user, because the token itself may be outdated.
     /// </summary>
     public async Task<RangeResponse> RangeAsync(RangeRequest request)
     {
