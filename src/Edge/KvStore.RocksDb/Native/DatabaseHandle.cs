@@ -68,7 +68,17 @@ internal sealed unsafe class DatabaseHandle : RocksHandle
 
         // The directory exists and may be empty. So if RocksDB misses a file, the store is damaged.
         ErrorString.ThrowIfSet(error, notFoundMeans: StorageFailure.Corrupt);
-        return new DatabaseHandle(pointer, families, options);
+        var database = new DatabaseHandle(pointer, families, options);
+        try
+        {
+            TableFileCheck.Run(database, directory);
+            return database;
+        }
+        catch (StorageException)
+        {
+            database.Dispose();
+            throw;
+        }
     }
 
     public static void Destroy(string directory)

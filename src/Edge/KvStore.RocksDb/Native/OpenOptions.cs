@@ -30,8 +30,15 @@ internal sealed class OpenOptions : IDisposable
     /// </summary>
     private const string Uncaching = "uncache_aggressiveness=10000";
 
-    /// <summary>Lets the disk work on a table while the rest of it is still being made.</summary>
-    private const string EarlyWriteback = "bytes_per_sync=1048576";
+    /// <summary>Awaits each piece of a table, so that a sync of the log waits behind one piece only.</summary>
+    private const string Pacing = "strict_bytes_per_sync=true;bytes_per_sync=524288";
+
+    /// <summary>
+    /// Each flush adds about 400 bytes to the manifest, which every start and backup replays. At this size, RocksDB
+    /// begins a new manifest with only the live files; its default is 1 GiB. RocksDB 11 raises the limit to six times
+    /// the size of a new manifest (max_manifest_space_amp_pct), so a large store does not rewrite it at each flush.
+    /// </summary>
+    private const string ManifestLimit = "max_manifest_file_size=262144";
 
     /// <summary>With atomic flushes, a crash leaves all families at the same batch.</summary>
     private const string SeveralFamilies = "atomic_flush=true;create_missing_column_families=true";
@@ -106,7 +113,7 @@ internal sealed class OpenOptions : IDisposable
         // Each full memory table has a thread, so flushes that are behind get more of the disk. RocksDB still commits
         // their tables in order (db/memtable_list.cc).
         var threads = $"max_background_flushes={from.WriteBuffersMax - 1};max_background_compactions={from.MergesMax}";
-        return CopyWith(options, $"{InsertHints};{Uncaching};{EarlyWriteback};{threads};{settings}");
+        return CopyWith(options, $"{InsertHints};{Uncaching};{Pacing};{ManifestLimit};{threads};{settings}");
     }
 
     private static unsafe OptionsHandle CopyWith(OptionsHandle defaults, string settings)

@@ -42,8 +42,13 @@ internal static class StoreDirectory
         StoreLayout? layout = null;
         Translated(() =>
         {
-            if (ManifestOf(directory) is { } manifest)
+            // An open store replaces its manifest from time to time, so look until CURRENT names the same one twice.
+            string? examined = null;
+            while (ManifestOf(directory) is { } manifest && manifest != examined)
+            {
                 layout = File.Exists(manifest) && IsOfSplitLayout(manifest) ? StoreLayout.Split : StoreLayout.Unified;
+                examined = manifest;
+            }
         });
         return layout;
     }
@@ -68,11 +73,22 @@ internal static class StoreDirectory
     /// </summary>
     private static bool IsOfSplitLayout(string manifest)
     {
-        using var file = File.OpenHandle(manifest, share: FileShare.ReadWrite | FileShare.Delete);
-        var bytes = new byte[ManifestHeadBytes];
-        var head = Encoding.Latin1.GetString(bytes, 0, RandomAccess.Read(file, bytes, fileOffset: 0));
-        var beforeUsualComparator = head.Split("leveldb.BytewiseComparator")[0];
+        var beforeUsualComparator = HeadOf(manifest).Split("leveldb.BytewiseComparator")[0];
         return beforeUsualComparator.Contains(OpenOptions.SplitComparator, StringComparison.Ordinal);
+    }
+
+    private static string HeadOf(string manifest)
+    {
+        try
+        {
+            using var file = File.OpenHandle(manifest, share: FileShare.ReadWrite | FileShare.Delete);
+            var bytes = new byte[ManifestHeadBytes];
+            return Encoding.Latin1.GetString(bytes, 0, RandomAccess.Read(file, bytes, fileOffset: 0));
+        }
+        catch (FileNotFoundException)
+        {
+            return "";
+        }
     }
 
     private static void Translated(Action act)
