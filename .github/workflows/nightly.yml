@@ -9,17 +9,36 @@ permissions:
   contents: read
 
 jobs:
+  list-soak-runs:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    outputs:
+      names: ${{ steps.list.outputs.names }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - id: list
+        shell: bash
+        run: |
+          names=$(./build.sh soak list | cut -d' ' -f1 | jq --raw-input . | jq --slurp --compact-output .)
+          echo "names=$names" >>"$GITHUB_OUTPUT"
+
+  # Each run has a job of its own, so a new run cannot push another over the limit. The test runner ends a run after
+  # four hours, which leaves time for the build.
   soak:
-    # All runs together would take longer than a job may.
+    needs: list-soak-runs
     strategy:
       fail-fast: false
+      # Leave runners for the other workflows.
+      max-parallel: 8
       matrix:
-        runs: [faults, "$(./build.sh soak list | cut -d' ' -f1 | grep -vx faults)"]
+        run: ${{ fromJSON(needs.list-soak-runs.outputs.names) }}
     runs-on: ubuntu-24.04
     timeout-minutes: 330
     container:
       image: node:22-bookworm
-      # The run `memory` makes control groups.
+      # The run `memory` makes cgroups.
       options: --init --privileged --cgroupns host
     steps:
       - uses: actions/checkout@v5
@@ -28,7 +47,7 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/setup
       - uses: mamba-org/setup-micromamba@v3
-      - run: ./build.sh soak ${{ matrix.runs }}
+      - run: ./build.sh soak ${{ matrix.run }}
 
   fuzz-and-mutate:
     strategy:
@@ -67,7 +86,8 @@ jobs:
     timeout-minutes: 120
     container:
       image: node:22-bookworm
-      options: --init --privileged
+      # podman makes cgroups.
+      options: --init --privileged --cgroupns host
       # podman's overlay file system cannot lie on that of the job's container.
       volumes:
         - /var/lib/containers

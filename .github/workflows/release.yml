@@ -40,7 +40,7 @@ jobs:
           path: artifacts
           overwrite: true
 
-  # Only this job may write. Of the repository's code it runs only push-release.sh. Each step may be repeated.
+  # Only this job may write to GitHub. Of the repository's code it runs only push-release.sh. Each step may be repeated.
   publish:
     needs: package
     # This runner has skopeo, helm, jq and gh.
@@ -57,20 +57,15 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - uses: actions/setup-dotnet@v5
-        with:
-          global-json-file: global.json
       - uses: actions/download-artifact@v8
         with:
           name: release
           path: artifacts
-      - name: Push the images, the chart and the NuGet packages
+      - name: Push the images and the chart
         run: deploy/package/push-release.sh artifacts "${GITHUB_REF_NAME#v}" "$REGISTRY"
         env:
           REGISTRY_USER: ${{ github.actor }}
           REGISTRY_PASSWORD: ${{ github.token }}
-          NUGET_SOURCE: ${{ vars.NUGET_SOURCE }}
-          NUGET_API_KEY: ${{ secrets.NUGET_API_KEY }}
       - name: Put the files of both processors side by side
         working-directory: artifacts
         run: cat arm64/SHA256SUMS >>SHA256SUMS && mv arm64/kvstore* . && rm -r arm64 && sha256sum --check SHA256SUMS
@@ -96,3 +91,34 @@ jobs:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
           TAG: ${{ github.ref_name }}
+
+  # This job comes last, so that an expired key or a feed that is down cannot hold back the release's page.
+  nuget:
+    needs: publish
+    if: vars.NUGET_SOURCE != '' || vars.NUGET_USER != ''
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions:
+      contents: read
+      id-token: write
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-dotnet@v5
+        with:
+          global-json-file: global.json
+      - uses: actions/download-artifact@v8
+        with:
+          name: release
+          path: artifacts
+      - name: Get a short-lived key by trusted publishing
+        id: login
+        if: vars.NUGET_USER != ''
+        uses: NuGet/login@v1
+        with:
+          user: ${{ vars.NUGET_USER }}
+      - run: deploy/package/push-packages.sh artifacts
+        env:
+          NUGET_SOURCE: ${{ vars.NUGET_SOURCE }}
+          NUGET_API_KEY: ${{ steps.login.outputs.NUGET_API_KEY || secrets.NUGET_API_KEY }}

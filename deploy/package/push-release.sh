@@ -1,15 +1,16 @@
 #!/usr/bin/env bash
 # Publishes the release in FOLDER, as `./build.sh package` and `./build.sh package arm64` have made it.
-# Needs skopeo, helm and jq, and dotnet for the NuGet packages.
+# Needs skopeo, helm and jq. push-packages.sh publishes the NuGet packages.
 #
 #   push-release.sh FOLDER VERSION REGISTRY
 #
 # REGISTRY is a host with a path, such as registry.example/owner/repository. It gets:
 #
 #   REGISTRY/kvstore, REGISTRY/kvstore-etcd  the images, each for amd64 and arm64, with the tags VERSION and latest
+#   REGISTRY/kvstore-etcd                    also the tag ETCD_VERSION-kvstore.VERSION
 #   REGISTRY/charts/kvstore                  the Helm chart, which runs REGISTRY/kvstore
 #
-# REGISTRY_USER and REGISTRY_PASSWORD are the login. If NUGET_API_KEY is set, the feed NUGET_SOURCE gets the packages.
+# REGISTRY_USER and REGISTRY_PASSWORD are the login.
 #
 # After a failure, run the script again. It adds what is missing, and leaves alone what it finds published.
 set -euo pipefail
@@ -20,6 +21,7 @@ version=$2
 # The name of a repository on GitHub may have capitals, but the name of an image may not.
 registry=${3,,}
 readonly IMAGES=(kvstore kvstore-etcd)
+readonly ETCD_VERSION=3.7.1
 readonly RELEASE_PATTERN='^[0-9]+\.[0-9]+\.[0-9]+$'
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -35,7 +37,6 @@ check_input() {
   [[ "$registry" =~ ^[a-z0-9-]+[.:][a-z0-9.:-]+(/[a-z0-9._-]+)*$ ]] ||
     die "'$registry' is not a registry; write it as registry.example/owner/repository"
   [ -n "${REGISTRY_USER:-}" ] && [ -n "${REGISTRY_PASSWORD:-}" ] || die "set REGISTRY_USER and REGISTRY_PASSWORD"
-  [ -z "${NUGET_API_KEY:-}" ] || [ -n "${NUGET_SOURCE:-}" ] || die "set NUGET_SOURCE to the feed of NUGET_API_KEY"
   need_file "kvstore-$version.tgz"
   for name in "${IMAGES[@]}"; do
     need_file "$name-$version.oci.tar"
@@ -105,6 +106,12 @@ tag_latest() {
   copy_image "$image:$highest" "$image:latest"
 }
 
+# etcd-operator reads etcd's version from the tag, and refuses to upgrade between versions that etcd never had.
+tag_with_etcd_version() {
+  local image=docker://$registry/kvstore-etcd
+  copy_image "$image:$version" "$image:$ETCD_VERSION-kvstore.$version"
+}
+
 # The chart in FOLDER runs an image that was loaded into the nodes. The published chart runs the published image.
 push_chart() {
   local chart=$work/chart/kvstore
@@ -122,17 +129,12 @@ replace_line() {
   sed -i "s|^$2\$|$3|" "$1"
 }
 
-push_packages() {
-  [ -n "${NUGET_API_KEY:-}" ] || { say "leaving out the NuGet packages, because NUGET_API_KEY is not set"; return; }
-  dotnet nuget push "$folder/*.nupkg" --source "$NUGET_SOURCE" --api-key "$NUGET_API_KEY" --skip-duplicate
-}
-
 check_input
 log_in
 for name in "${IMAGES[@]}"; do
   is_published "$name" || push_image "$name"
   tag_latest "$name"
 done
+tag_with_etcd_version
 is_published charts/kvstore || push_chart
-push_packages
 say "release $version is published in $registry"

@@ -12,7 +12,7 @@ public sealed class HelmPublishingTests
         var node = cluster.First.Container;
         using var publisher = new Publisher(cluster.First.Address);
         await publisher.StartAsync(node);
-        await publisher.ShellAsync("build 1.0.9; NUGET_API_KEY= push 1.0.9");
+        await publisher.ShellAsync("build 1.0.9; push 1.0.9");
 
         await cluster.ShellAsync("mkdir -p /etc/ssl/certs");
         await Podman.CommandAsync("cp", publisher.CertificateFile, $"{node}:/etc/ssl/certs/");

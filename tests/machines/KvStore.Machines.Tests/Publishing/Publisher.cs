@@ -34,6 +34,7 @@ internal sealed class Publisher(string address) : IDisposable
             target={{RegistryHost}}/Owner/Store
             build() { '{{_scripts}}/release.sh' "$1"; }
             push() { '{{Checkout.Root}}/deploy/package/push-release.sh' release "$1" "$target"; }
+            push_packages() { '{{Checkout.Root}}/deploy/package/push-packages.sh' release; }
             skopeo() { REGISTRY_AUTH_FILE=login.json command skopeo "$@"; }
             helm() { HELM_REGISTRY_CONFIG=login.json command helm "$@"; }
 

@@ -1,6 +1,6 @@
 namespace KvStore.Machines.Tests;
 
-/// <summary>Tests deploy/package/push-release.sh with a registry and a NuGet feed on a container's loopback.</summary>
+/// <summary>Tests the scripts that publish a release with a registry and a NuGet feed on a container's loopback.</summary>
 public sealed class PublishingTests : IAsyncDisposable
 {
     private const string Repositories = "registry/docker/registry/v2/repositories/owner/store";
@@ -22,9 +22,10 @@ public sealed class PublishingTests : IAsyncDisposable
         await _publisher.RefusedAsync("push v1.0.9", "is not the version of a release");
         await _publisher.RefusedAsync("push 1.0.8", "has no kvstore-1.0.8.tgz");
         await _publisher.RefusedAsync("target=/owner/store; push 1.0.9", "is not a registry");
-        await _publisher.RefusedAsync("NUGET_SOURCE= push 1.0.9", "set NUGET_SOURCE");
+        await _publisher.RefusedAsync("NUGET_SOURCE= push_packages", "set NUGET_SOURCE");
         await _publisher.RefusedAsync("REGISTRY_PASSWORD=wrong push 1.0.9", "invalid username/password");
         await _publisher.RefusedAsync("echo >> release/kvstore-1.0.9.tgz; push 1.0.9", "do not match their checksums");
+        await _publisher.RefusedAsync("push_packages", "do not match their checksums");
         await _publisher.RefusedAsync("rm release/arm64/kvstore-etcd-*; push 1.0.9", "has no arm64/kvstore-etcd");
 
         (await ShellAsync("find registry feed -type f")).Should().BeEmpty();
@@ -40,8 +41,9 @@ public sealed class PublishingTests : IAsyncDisposable
         await _publisher.RefusedAsync("push 1.0.9", $"cannot tell whether {_publisher.Registry}/kvstore-etcd");
         (await ShellAsync($"ls {Repositories}")).Should().NotContain("charts");
         await ShellAsync($"rm {Repositories}/kvstore-etcd");
-        await _publisher.RefusedAsync("NUGET_API_KEY=expired push 1.0.9", "403 (Forbidden)");
-        await ShellAsync("cp release/KvStore.Client.[0-9]*.nupkg feed/KvStore.Client.nupkg; push 1.0.9");
+        await ShellAsync("NUGET_API_KEY=expired push 1.0.9");
+        await _publisher.RefusedAsync("NUGET_API_KEY=expired push_packages", "403 (Forbidden)");
+        await ShellAsync("cp release/KvStore.Client.[0-9]*.nupkg feed/KvStore.Client.nupkg; push_packages");
 
         (await ChecksumsAsync("feed/*")).Should().Be(await ChecksumsAsync("release/*.nupkg"));
         foreach (var image in new[] { "kvstore", "kvstore-etcd" })
@@ -61,14 +63,14 @@ public sealed class PublishingTests : IAsyncDisposable
     {
         const string Tags = $"grep . $(find {Repositories} -path '*/tags/*/current/link') | sort";
         await StartAsync();
-        await ShellAsync("NUGET_API_KEY=; push 1.0.9; build 1.0.10; push 1.0.10");
+        await ShellAsync("push 1.0.9; build 1.0.10; push 1.0.10");
         var before = await ShellAsync(Tags);
 
-        await ShellAsync("NUGET_API_KEY=; build 1.0.9; push 1.0.9");
+        await ShellAsync("build 1.0.9; push 1.0.9");
 
         (await ShellAsync(Tags)).Should().Be(before);
         (await ManifestAsync("kvstore:latest")).Should().Be(await ManifestAsync("kvstore:1.0.10"));
-        (await ShellAsync("ls feed")).Should().BeEmpty("no key was set");
+        (await ManifestAsync("kvstore-etcd:3.7.1-kvstore.1.0.9")).Should().Be(await ManifestAsync("kvstore-etcd:1.0.9"));
     }
 
     private async Task StartAsync()
