@@ -16,108 +16,21 @@ readonly BENCHMARKS="tools/KvStore.Benchmarks/bin/$CONFIGURATION/net10.0/kvstore
 
 export DOTNET_NOLOGO=1 DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_SKIP_FIRST_TIME_EXPERIENCE=1
 
-usage() {
-  cat <<'TXT'
-Usage: ./build.sh COMMAND [ARGUMENTS]
-
-Try it
-  run [server flags]         build, then start one member on 127.0.0.1:2379 with its data in ./default.kvstore
-  cluster [N]                build, then start N (3) members on this machine over mutual TLS; Ctrl-C stops them
-
-Develop
-  build                      build everything, and kvctl as a native program into .cache/kvctl
-  format [PATH...]           format all C#, or these files and folders, with CSharpier
-  lint                       check the C# with its formatter and analyzers, and the scripts, the Go, the Ansible
-                             collection, the Helm chart, the notices of licences and the workflows; installs the checkers
-  docs [serve]               make the site of the manual in .cache/site, and fail on a broken link; `serve` then shows
-                             it at 127.0.0.1:8080
-  kubernetes-table           make the decoder's table of Kubernetes' fields from Debian's newest packages, and check it
-                             with their samples
-
-Test
-  test [--times] [NAME]      build, then run the quick tests that need only the SDK; with NAME, all tests of the projects
-                             with NAME in their name; --times shows where the time goes
-  test-e2e [--times] [NAME]  compile the native programs, then run the tests that start them, etcd or MinIO, and
-                             the slow ones; fetches what they need
-  test-console [NAME]        check the page of `kvctl console` and drive it in a browser, or run only logic, tasks or
-                             million; needs Node.js, and installs chromium
-  test-net8                  pack the client, then build and run an application for .NET 8 with it
-  test-machines [NAME]       make the release, then test it and the guides in containers, or run only the test classes
-                             with NAME in their name; needs root on Debian, and installs podman
-  test-arm64                 make the files for arm64, then run the programs of each under qemu-user
-
-Search for faults
-  simulate [args]            run the simulator, e.g. --seeds 1..5000, or --swarm SECONDS
-    --overload               offer more writes than the members can do; give this before the seeds
-    --directories            roll back, wipe, swap and clone data directories; give this before the seeds
-    --procedures [--archive] recover, restore and replace members, too; give this before the seeds
-  soak [NAME...]             the long runs with new seeds, or those with these names; `soak list` shows them; some need
-                             root
-  fuzz [NAME...]             fuzz all parsers, or those with these names; `fuzz list` shows them; installs afl++
-    --minutes N              fuzz each for N (1) minutes
-  mutate [PROJECT...]        make small mistakes in Raft, Wal, Mvcc and StateMachine; show those that no test notices
-    --mutants N, --seed N    make N (100) mistakes in each project; choose them with this seed
-    --own-tests              leave out the simulator and Node's tests
-    --survivors              try only what the last run has not killed
-
-Measure
-  bench [args]               run the benchmarks beside etcd, and write docs/reference/benchmarks.md
-    --etcd PATH              compare with this etcd; also for large, disk, kubernetes and overload
-    --volume ext4|xfs        in any benchmark of members, give each a modelled cloud volume, and print the bytes
-                             written; needs root, and installs gcc, libfuse3-dev and xfsprogs
-    --volume-mbps N, --volume-iops N, --volume-micros N, --volume-gigabytes N
-                             a volume has N (125) MB/s, N (3000) IOPS, a latency of N (500) microseconds, and N (4) GiB,
-                             which it keeps in memory
-  bench release --earlier PATH
-                             compare with an earlier kvstore
-  bench large                a store of 50 GB; writes .cache/benchmarks-large.md
-  bench disk                 puts of 10 kB on such volumes: the best rate, the bytes written, and the latency at half
-                             of that rate; takes a minute for each server
-    --members N, --seconds S, --rounds N, --rate N
-                             N (1) members, S (24) seconds for each step, N (1) rounds, N puts a second in place of half
-    --store-megabytes N      overwrite a store of N (100) MB; the volumes grow by twice as much
-    --earlier PATH, --alone  compare with an earlier kvstore, beside any --etcd, or with nothing
-  bench kubernetes           the most nodes that KvStore and etcd carry in three trials of three; takes over an hour
-    --period S               compact every S (60) seconds; a trial takes three periods
-    --from N, --etcd-from N, --earlier-from N
-                             the first size (1000) for all servers, or for one
-    --growth P, --steps N    raise the size by P (100) percent until it fails, then halve the gap N (2) times
-    --rounds N               compare the costs in N (3) trials at the smallest result; with 0, each at its own
-    --lists stream, --earlier PATH, --alone
-                             list with RangeStream; the others as for disk
-  bench syncs                whether this machine's disk stalls without a server
-    --megabytes N, --seconds S
-                             write N (1000) MB, observe for S (45) seconds, then delete
-  bench overload             what KvStore and etcd do at up to four times their limit, and what a quiet client sees
-                             meanwhile; takes about three minutes
-    --members N, --seconds S, --value-bytes N, --tls
-                             N (3) members, S (10) seconds for each step, values of N (10000) bytes, mutual TLS
-    --crowd N, --crowd-only  N (4000) callers that await their answers; leave out the steps on a fixed schedule
-    --rounds N, --earlier PATH, --alone
-                             as for disk
-  bench tails                the slowest calls in ten minutes
-  bench breakdown            where the time of a put and of a range goes
-  bench inner                pieces alone
-  bench index                the key index at a million keys
-  bench client               the .NET clients side by side
-  bench limits               what a tenant that runs into its limit costs the others
-  bench archive              what the archive costs, and a restore of 10 GB, which needs 25 GB of disk
-  bench replicas             what read replicas cost the voters
-  bench top                  what the recording for `kvctl top` costs
-
-Release
-  package                    make a release in artifacts/: archive, Debian package, image, Helm chart, NuGet packages,
-                             bill of materials
-  package arm64              on x64 Debian, make the archive, Debian package and image for arm64 in artifacts/arm64;
-                             installs a cross compiler and qemu-user
-  publish                    make only kvstore and kvctl as native programs, in .cache/publish
-  pack                       make only the NuGet packages, in .cache/packages
-  version                    print the version of this commit
-TXT
-}
-
 say() { printf '%s\n' "$*" >&2; }
 die() { say "build.sh: $*"; exit 1; }
+
+# Prints the help of the command $1, or the overview. Each section of eng/help.txt begins with its line of usage.
+show_help() {
+  local section
+  section=$(awk -v name="${1:-COMMAND}" '$1 == "Usage:" { is_wanted = ($3 == name) } is_wanted' eng/help.txt)
+  [ -n "$section" ] || unknown_command "$1"
+  printf '%s\n' "$section"
+}
+
+unknown_command() {
+  say "build.sh: there is no command '$1'; './build.sh help' lists the commands"
+  exit 2
+}
 
 . eng/prerequisites.sh
 . eng/native.sh
@@ -129,7 +42,7 @@ die() { say "build.sh: $*"; exit 1; }
 . eng/docs.sh
 . eng/format.sh
 
-# Without profiles of its own code, without write protection for that code, and with fewer collections, the compiler takes half the processor time.
+# Without profiles of its own code, without write protection for that code, and with fewer collections, the compiler takes half the CPU time.
 sdk() {
   DOTNET_TieredPGO=0 DOTNET_EnableWriteXorExecute=0 DOTNET_gcServer=0 DOTNET_gcConcurrent=0 DOTNET_GCgen0size=${young_bytes:-0x8000000} \
     dotnet "$@" -c "$CONFIGURATION" -nologo -v quiet
@@ -155,8 +68,8 @@ build_for_tests() { build "${1:-}" -p:RunAnalyzers=false; }
 # of their own: the next whole build looks at the code again.
 programs() {
   local log="$CACHE/programs.log" ctl="${CTL%/*}"
+  need_dotnet
   if [ ! -x "$SERVER" ] || [ -n "$(changed_since "$QUICK.made")" ]; then
-    need_dotnet
     mkdir -p "$QUICK"
     say "building kvstore and kvctl: about half a minute at the first time, and a download of packages"
     touch "$QUICK.making"
@@ -167,10 +80,18 @@ programs() {
     mv "$QUICK.making" "$QUICK.made"
   fi
   # The native kvctl of an earlier build stays if it is of this code.
-  if [ ! -f "$ctl.made" ] || [ -n "$(changed_since "$ctl.made")" ]; then
+  if [ ! -f "$ctl.made" ] || [ -e "$CTL.dll" ] || [ -n "$(changed_since "$ctl.made")" ]; then
     rm -rf "$ctl" "$ctl.made"
-    ln -s "$QUICK/KvStore.Ctl/release" "$ctl"
+    write_ctl_launcher
   fi
+}
+
+# Another terminal lacks our DOTNET_ROOT, so this kvctl is a script that names .NET itself. The script passes on the
+# name by which it was called, because a link named etcdctl behaves as that tool.
+write_ctl_launcher() {
+  mkdir "${CTL%/*}"
+  printf '#!/usr/bin/env bash\nexec -a "$0" %q %q "$@"\n' "$DOTNET_ROOT/dotnet" "$QUICK/KvStore.Ctl/release/kvctl.dll" >"$CTL"
+  chmod +x "$CTL"
 }
 
 # The first file or folder of the programs' code that is newer than $1, or that there is no $1.
@@ -207,10 +128,10 @@ cluster() {
   exec deploy/certs/local-cluster.sh "$members" "$SERVER" "$PWD/$CTL" "$PWD/.kvstore-cluster"
 }
 
-# etcd and the clients come over the network while the compiler works. Others that install packages must be done before.
+# The clients come over the network while the compiler works. Others that install packages must be done before.
 fetch_peers() {
   need_linker
-  { need_etcd && need_clients && need_promtool; } &
+  { need_clients && need_promtool; } &
   fetching=$!
 }
 
@@ -227,6 +148,7 @@ test_machines() {
   local classes project suite failed=0
   classes=$(find tests/machines -name '*Tests.cs' -iname "*${1:-}*")
   [ -n "$classes" ] || die "no test class has '$1' in its name; there are: $(find tests/machines -name '*Tests.cs' -printf '%f ' | sed 's/\.cs//g')"
+  need_debian
   export KVSTORE_SUITES=${KVSTORE_SUITES:-bookworm trixie} KVSTORE_ETCD_DIR="$CACHE/etcd/usr/bin"
   for suite in bookworm $KVSTORE_SUITES; do tests/machines/prepare.sh "$suite"; done
   need_etcd
@@ -250,12 +172,12 @@ test_machines() {
 test_console() {
   local files=(tests/console/*"${1:-}"*.test.js)
   [ -e "${files[0]}" ] || die "no test file has '$1' in its name; there are: $(cd tests/console && echo *.test.js)"
+  need_etcd
   need_program npm "to run the browser tests"
   need_program chromium "to run the browser tests"
   need_program openssl "for the certificates"
   npm --prefix tests/console ci --engine-strict --no-audit --no-fund || die "the test packages could not be installed; they need Node.js 20.19, or 22.12 or later"
   npm --prefix tests/console run --silent check
-  need_etcd
   build_for_tests src/Apps/Programs.slnf
   say "screenshots go to .cache/console-screenshots"
   local report="$CACHE/console.tap" status=0
@@ -283,6 +205,7 @@ lint() {
   build KvStore.sln --force
   ! grep -E 'warning NU190[1-4]' "$CACHE/build.log" | sort -u >&2 || die "update the packages above, which have known vulnerabilities"
   say "the analyzers found no fault in the C#"
+  need_debian
   need_program jq "to gather the notices"
   deploy/package/notices.sh >/dev/null || die "a release would lack the notices of a dependency"
   say "each dependency of the programs has its notice"
@@ -332,6 +255,7 @@ kubernetes_table() {
 bench() {
   local project=tools/KvStore.Benchmarks
   case "${1:-}" in inner | index | syncs) build "$project"; exec "$BENCHMARKS" "$@" ;; esac
+  need_etcd
   case " $* " in " disk "* | *" --volume"*) need_volume_tools ;; esac
   local fetching
   fetch_peers
@@ -344,6 +268,13 @@ bench() {
 }
 
 case "${1:-help}" in
+  help | -h | --help) show_help "${2:-}"; exit ;;
+esac
+# `run` passes all its arguments to the server, which has a help of its own.
+if [ "$1" != run ] && [[ " $* " = *" --help "* || " $* " = *" -h "* ]]; then show_help "$1"; exit; fi
+[[ "$1" = format || "$1" = version ]] || need_linux
+
+case "$1" in
   run) shift; run "$@" ;;
   cluster) shift; cluster "$@" ;;
   test) shift; run_tests test "$@" ;;
@@ -354,7 +285,7 @@ case "${1:-help}" in
   test-machines) shift; test_machines "$@" ;;
   test-console) shift; test_console "$@" ;;
   test-net8) test_net8 ;;
-  test-arm64) need_program openssl "for the certificates"; package_arm64; exec tests/machines/arm64.sh artifacts/arm64 ;;
+  test-arm64) need_debian; need_program openssl "for the certificates"; package_arm64; exec tests/machines/arm64.sh artifacts/arm64 ;;
   format) shift; format "$@" ;;
   lint) lint ;;
   simulate) shift; simulate "$@" ;;
@@ -371,6 +302,5 @@ case "${1:-help}" in
   kubernetes-table) kubernetes_table ;;
   docs) shift; docs "$@" ;;
   version) version ;;
-  help | -h | --help) usage ;;
-  *) usage >&2; exit 2 ;;
+  *) unknown_command "$1" ;;
 esac

@@ -28,6 +28,7 @@ ahead_of_time() {
     # What the compiler finds wrong with the code is no reason for another way.
     ! grep -E 'error (IL|CS)[0-9]+' "$log" | sort -u >&2 || die "$2 cannot be made a native program"
     say "$2 could not be made by $way; $log says why"
+    [ "$way" != Native ] || say "$2 will need .NET; if it finds none, set DOTNET_ROOT=$DOTNET_ROOT"
   done
   return 1
 }

@@ -1,10 +1,25 @@
 # shellcheck shell=bash
 # Part of build.sh: finds, installs or downloads the programs that its commands need.
 
+need_linux() {
+  [ "$(uname -s)" = Linux ] ||
+    die "this command needs Linux; open this folder in its development container (CONTRIBUTING.md), or use WSL on Windows"
+}
+
+# Call this before anything is installed. Ubuntu has apt, but not Debian's archive. $1 = another way out, or nothing
+need_debian() {
+  grep -qsx ID=debian "${OS_RELEASE_FILE:-/etc/os-release}" ||
+    die "this command needs Debian's packages; run it in the development container (CONTRIBUTING.md)${1:+, or $1}"
+}
+
+# Also exports DOTNET_ROOT, because the built programs do not search PATH for .NET. The SDK is asked for its folder,
+# because `dotnet` may be a script of a version manager.
 need_dotnet() {
   command -v dotnet >/dev/null 2>&1 ||
     die "the .NET 10 SDK is not installed. Install it (package dotnet-sdk-10.0, or the installer of your platform) and put 'dotnet' on PATH."
-  dotnet --list-sdks | grep -q '^10\.' ||
+  DOTNET_ROOT=$(dotnet --list-sdks | sed -n 's|^10\.[^ ]* \[\(.*\)[/\\]sdk\].*|\1|p' | tail -n 1)
+  export DOTNET_ROOT
+  [ -n "$DOTNET_ROOT" ] ||
     die "the .NET 10 SDK is needed; this machine has: $(dotnet --list-sdks | cut -d' ' -f1 | tr '\n' ' ')"
 }
 
@@ -75,14 +90,21 @@ private_apt() {
     "Dir::Cache=$state/cache" "Dir::State::status=$state/status" APT::Sandbox::User=root
 }
 
+# As private_apt, for one suite of this machine's mirror. $1 = a folder for its state, $2 = the suite
+suite_apt() {
+  local mirror
+  mirror=$(debian_archives | sed -n '1s/ .*//p')
+  [ -n "$mirror" ] || die "apt knows no archive of Debian; check its sources, and run 'apt-get update'"
+  private_apt "$1" <<<"$mirror $2"
+}
+
 # etcd 3.5 is in Debian's unstable suite.
 need_etcd() {
   [ -x "$CACHE/etcd/usr/bin/etcd" ] && return
-  local state="$CACHE/apt" uri='' options
-  ! command -v apt-get >/dev/null 2>&1 || uri=$(debian_archives | sed -n '1s/ .*//p')
-  [ -n "$uri" ] || die "the tests that compare with etcd need its binaries: put etcd and etcdctl 3.5 into $CACHE/etcd/usr/bin"
+  local state="$CACHE/apt" options
+  need_debian "put etcd and etcdctl 3.5 into $CACHE/etcd/usr/bin"
   say "fetching etcd for the comparison tests"
-  options=$(private_apt "$state" <<<"$uri sid")
+  options=$(suite_apt "$state" sid)
   # shellcheck disable=SC2086
   apt-get -qq $options update
   unpack_debian "$CACHE/etcd" "$options" etcd-server etcd-client || die "etcd-server and etcd-client could not be downloaded"
@@ -101,10 +123,10 @@ need_etcd34() {
 fetch_kubernetes_sources() {
   local folder="$CACHE/kubernetes-sources" state="$CACHE/apt" options
   local packages=(golang-k8s-api-dev golang-k8s-apimachinery-dev golang-k8s-apiextensions-apiserver-dev)
-  command -v apt-get >/dev/null 2>&1 || die "this command needs Debian's apt"
+  need_debian
   say "fetching Kubernetes' definitions"
   rm -rf "$folder"
-  options=$(private_apt "$state" <<<"$(debian_archives | sed -n '1s/ .*//p') sid")
+  options=$(suite_apt "$state" sid)
   # shellcheck disable=SC2086
   apt-get -qq $options update
   unpack_debian "$folder" "$options" "${packages[@]}" || die "${packages[*]} could not be downloaded"
@@ -117,10 +139,10 @@ fetch_kubernetes_sources() {
 need_go() {
   local folder="$CACHE/go" state="$CACHE/go.apt" options packages
   [ ! -d "$folder" ] || return 0
-  command -v apt-get >/dev/null 2>&1 || die "etcd's Go client comes from Debian's archive, so this command needs Debian's apt"
+  need_debian
   say "fetching Go and etcd's Go client"
   rm -rf "$folder.new"
-  options=$(private_apt "$state" <<<"$(debian_archives | sed -n '1s/ .*//p') sid")
+  options=$(suite_apt "$state" sid)
   # shellcheck disable=SC2086
   apt-get -qq $options update
   # The package also has etcd's server. The largest of its dependencies are two thirds of the download, and the client imports none of them.
@@ -146,11 +168,11 @@ go_tool() {
 
 # The clients and tools of the tests with real faults (docs/internals/testing/faults.md), and of the manual's examples.
 need_fault_tools() {
+  need_go
   PATH=$PATH:/usr/sbin
   { hash curl ip nft mkfs.ext4 && /usr/bin/python3 -c 'import etcd3gw, grpc'; } 2>/dev/null ||
     install_packages "for the tests with real faults" curl iproute2 nftables e2fsprogs python3-etcd3gw python3-grpcio ||
     die "install curl, iproute2, nftables, e2fsprogs, python3-etcd3gw and python3-grpcio, then run this command again"
-  need_go
   go_tool go build -o "$CACHE/go/go-client" . || die "the program with etcd's Go client could not be built"
   go_tool go build -o "$CACHE/go/go-example" ./example || die "the Go example of docs/concepts/software.md could not be built"
 }
@@ -204,7 +226,7 @@ need_kubernetes() {
 need_patroni() {
   local state="$CACHE/patroni.apt" options
   local packages=(python3-{dateutil,etcd,psutil,psycopg2,yaml})
-  command -v apt-get >/dev/null 2>&1 || die "Patroni comes from Debian's archive, so this command needs Debian's apt"
+  need_debian
   /usr/bin/python3 -c 'import dateutil, etcd, psutil, psycopg2, yaml' 2>/dev/null ||
     install_packages "to run Patroni" "${packages[@]}" || die "install ${packages[*]}, then run this command again"
   if [ ! -x "$CACHE/postgresql/bin/postgres" ]; then
@@ -214,7 +236,7 @@ need_patroni() {
   fi
   [ ! -x "$CACHE/patroni/usr/bin/patroni" ] || return 0
   say "fetching Patroni"
-  options=$(private_apt "$state" <<<"$(debian_archives | sed -n '1s/ .*//p') trixie")
+  options=$(suite_apt "$state" trixie)
   # shellcheck disable=SC2086
   apt-get -qq $options update
   unpack_debian "$CACHE/patroni" "$options" patroni || die "patroni could not be downloaded"

@@ -61,7 +61,8 @@ package() {
 # The files for arm64 have a folder of their own, so that a pattern such as kvstore_*.deb finds one file in each.
 package_arm64() {
   local work="$CACHE/arm64" project
-  [ "$(uname -sm)" = "Linux x86_64" ] && [ -e /etc/debian_version ] ||
+  need_debian
+  [ "$(uname -m)" = x86_64 ] ||
     die "'package arm64' needs Debian on x64; on an arm64 machine, run './build.sh package'"
   local -x KVSTORE_VERSION=${KVSTORE_VERSION:-}
   begin_release

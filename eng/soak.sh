@@ -75,8 +75,8 @@ soak() {
 
   # The run under wine builds what it needs itself.
   if [ "$*" = wine ]; then need_dotnet; else build_for_tests; fi
-  [[ "${runs[*]}" != *\ wine* ]] || need_wine
   if [[ "${runs[*]}" =~ \ (Server|Ctl|Load|Client|Archive|Interop|Faults)\  ]]; then need_peers; both_fast; fi
+  [[ "${runs[*]}" != *\ wine* ]] || need_wine
   [[ "${runs[*]}" != *\ Faults\ * ]] || need_fault_tools
   [[ "${runs[*]}" != *KVSTORE_KUBERNETES=* ]] || need_kubernetes
   if [[ "${runs[*]}" = *ApplicationSoakTests* ]]; then need_patroni; need_etcd3_package; need_earlier_release; fi

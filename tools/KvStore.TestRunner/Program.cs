@@ -4,7 +4,7 @@ namespace KvStore.TestRunner;
 internal static class Program
 {
     private const string Usage =
-        "usage: kvstore-tests [--times] test|e2e|all|soak:CLASS[,CLASS...] TESTS_FOLDER [PROJECT...]";
+        "usage: kvstore-tests [--times] test|e2e|soak:CLASS[,CLASS...] TESTS_FOLDER [PROJECT...]";
 
     public static async Task<int> Main(string[] args)
     {
@@ -37,7 +37,6 @@ internal static class Program
         {
             ["test"] => Selection.Test,
             ["e2e"] => Selection.EndToEnd,
-            ["all"] => Selection.All,
             ["soak", var classes] => Selection.Soak(classes.Split(',')),
             _ => null,
         };

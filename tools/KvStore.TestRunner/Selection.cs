@@ -11,7 +11,7 @@ namespace KvStore.TestRunner;
 internal sealed record Selection(string[] Filter, TimeSpan TestLimit, TimeSpan RunLimit, bool ShowsOutput)
 {
     /// <summary>The longest tier takes a third of the run's limit on two cores.</summary>
-    public static Selection All { get; } =
+    private static Selection All { get; } =
         new([], TimeSpan.FromMinutes(6), TimeSpan.FromMinutes(30), ShowsOutput: false);
 
     public static Selection Test { get; } = All with { Filter = ["-trait-", "Tier=e2e", "-trait-", "Tier=soak"] };

@@ -14,7 +14,7 @@ public sealed class DeveloperTests : IAsyncLifetime
     /// </summary>
     private static readonly string[] _variables =
     [
-        "--env=PATH=/usr/bin:/usr/sbin:/usr/share/dotnet:/root/.dotnet/tools",
+        "--env=PATH=/usr/bin:/usr/sbin:/root/sdk:/root/.dotnet/tools",
         "--env=DOTNET_SYSTEM_GLOBALIZATION_INVARIANT=1",
         "--env=DOTNET_NOLOGO=1",
         "--env=DOTNET_CLI_TELEMETRY_OPTOUT=1",
@@ -31,8 +31,9 @@ public sealed class DeveloperTests : IAsyncLifetime
             .Trim();
         _machine = await Machine.StartAsync(
             Podman.DefaultSuite,
-            [Release.Mount, $"--volume={sdk}:/usr/share/dotnet:ro", $"--volume={packages}:/feed:ro", .. _variables]
+            [Release.Mount, $"--volume={sdk}:/root/sdk:ro", $"--volume={packages}:/feed:ro", .. _variables]
         );
+        await _machine.ShellAsync("ln -s /root/sdk /usr/share/dotnet");
         await _machine.ShellAsync("dotnet nuget update source nuget.org --source /feed");
     }
 
@@ -88,6 +89,8 @@ public sealed class DeveloperTests : IAsyncLifetime
     [Fact]
     public async Task Clone_ServesByTheCommandOfTheReadme_AndBuildsOnlyOnce()
     {
+        // Without this link, the SDK is only in a home folder and on PATH.
+        await _machine.ShellAsync("rm /usr/share/dotnet");
         using var folder = new TestFolder();
         await Host.RunAsync("git", "clone", "file://" + Checkout.Root, folder.Combine("clone"));
         await _machine.CopyAsync(folder.Combine("clone"), "/root/clone");
@@ -101,6 +104,7 @@ public sealed class DeveloperTests : IAsyncLifetime
             .Should()
             .StartWith("a\nb\n")
             .And.NotContain("building kvstore");
+        (await _machine.ShellAsync("clone/build.sh test wal")).Should().Contain(" passed, 0 failed");
         (await _machine.ShellAsync("dpkg -l")).Should().Be(packages);
     }
 
