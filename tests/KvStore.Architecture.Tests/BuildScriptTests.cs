@@ -39,7 +39,7 @@ public sealed class BuildScriptTests : IDisposable
     {
         (await RunAsync("./build.sh run")).Output.Should().Be($"{Sdk}\n");
         (await RunAsync("./build.sh run")).Output.Should().Be($"{Sdk}\n", "a start without a build needs .NET, too");
-        (await RunAsync(".cache/kvctl/kvctl get 'a b'")).Output.Should().EndWith("/kvctl.dll|get|a b|");
+        (await RunAsync(".cache/kvctl/kvctl get 'a b'")).Output.Should().EndWith("/kvctl.dll|get|a b|\n");
     }
 
     [Fact]
@@ -81,7 +81,10 @@ public sealed class BuildScriptTests : IDisposable
     public async Task Help_FitsOneScreen_AndEachCommandHasItsOwn()
     {
         var script = await File.ReadAllTextAsync(_folder.Combine("build.sh"));
-        var commands = Regex.Matches(script, @"(?m)^  ([a-z0-9-]+)\)").Select(static match => match.Groups[1].Value).ToList();
+        var commands = Regex
+            .Matches(script, @"(?m)^  ([a-z0-9-]+)\)")
+            .Select(static match => match.Groups[1].Value)
+            .ToList();
         commands.Should().Contain(["run", "version"]);
 
         var overview = (await RunAsync("./build.sh help")).Output;

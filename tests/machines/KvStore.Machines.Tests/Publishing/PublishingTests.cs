@@ -70,7 +70,9 @@ public sealed class PublishingTests : IAsyncDisposable
 
         (await ShellAsync(Tags)).Should().Be(before);
         (await ManifestAsync("kvstore:latest")).Should().Be(await ManifestAsync("kvstore:1.0.10"));
-        (await ManifestAsync("kvstore-etcd:3.7.1-kvstore.1.0.9")).Should().Be(await ManifestAsync("kvstore-etcd:1.0.9"));
+        (await ManifestAsync("kvstore-etcd:3.7.1-kvstore.1.0.9"))
+            .Should()
+            .Be(await ManifestAsync("kvstore-etcd:1.0.9"));
     }
 
     private async Task StartAsync()
