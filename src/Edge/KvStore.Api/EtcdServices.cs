@@ -34,6 +34,10 @@ public sealed class EtcdServices : IDisposable
     {
         var headers = new ResponseHeaders(node);
         var nodeCalls = new NodeCalls(node, calls, ids, peers, options, security);
+        // The pending calls and the audit trail are made before the node, so they get these parts only now.
+        calls.Writes = nodeCalls.Writes;
+        calls.TimeoutError = nodeCalls.TimeoutError;
+        options.Audit?.Identity = nodeCalls.Identity;
         var quota = new QuotaGuard(node, nodeCalls, options);
         _quota = quota;
         var accounts = new LimitAccounts(options.Time);

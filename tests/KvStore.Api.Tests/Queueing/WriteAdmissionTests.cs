@@ -203,6 +203,21 @@ public sealed class WriteAdmissionTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Write_ThatWaitedBehindOthers_GetsANewTimeout()
+    {
+        var write = await QueueAsync(_quiet, "KV/Put", Put("patient", 1));
+        _time.Advance(TimeSpan.FromSeconds(6.5));
+        _host.Member.Release(holdsLaterReplies: true);
+        await Until.TrueAsync(() => _host.Member.HeldReplies == 1);
+
+        _time.Advance(TimeSpan.FromSeconds(6.9));
+        _host.ExpireCalls();
+        _host.Member.Release();
+
+        (await write).Should().Be(await _first + 1);
+    }
+
+    [Fact]
     public async Task Write_ThatTimesOutWhileItLeavesTheQueue_IsRefusedWithoutEffect()
     {
         var late = await QueueBulkAsync(calls: 2);

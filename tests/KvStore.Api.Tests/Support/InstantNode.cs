@@ -215,11 +215,11 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
         return true;
     }
 
-    public void Release()
+    public void Release(bool holdsLaterReplies = false)
     {
         lock (_lock)
         {
-            HoldsReplies = false;
+            HoldsReplies = holdsLaterReplies;
             foreach (var (request, reply) in _held)
                 _replies.Complete(request, reply);
             _held.Clear();

@@ -10,6 +10,11 @@ namespace KvStore.Node;
 /// <remarks>
 /// An admitted write keeps its room even if its caller gives up, because its entry stays in the log. The room is free
 /// once the node refuses the write, or applies it or a later one.
+/// A full window may have no room for seconds. So a connection without a waiting write may put small writes into a
+/// reserve, an eighth of the member's floor. Such a write waits only in the log, and not also in front of it.
+/// Writes that a link or a former leader has lost get no reply. So after a silence, a full window admits one more write
+/// as a probe, whose reply frees their room.
+/// docs/internals/WRITE-QUEUE.md lists all mechanisms with their tests.
 /// </remarks>
 public sealed class WriteQueue(WriteWindow window, long memoryBytesMax, TimeSpan requestTimeout)
 {

@@ -15,10 +15,6 @@ namespace KvStore.Node;
 /// A load that fits the floor never waits for room. If the window is too small for a slow disk or a far site, the wait
 /// grows and opens it; with an idle lane, the wait settles below six commits. In a flood, the log holds the floor and
 /// up to a sixth of the server's timeout. The voters divide the floor, because their writes share one log.
-/// A full window may have no room for seconds. So a connection without a waiting write may put small writes into a
-/// reserve, an eighth of the member's floor. Such a write waits only in the log, and not also in front of it.
-/// Writes that a link or a former leader has lost get no reply. So after a silence, a full window admits one more write
-/// as a probe, whose reply frees their room.
 /// </remarks>
 public sealed class WriteWindow(long floorBytes, long bytesMax)
 {
@@ -34,6 +30,7 @@ public sealed class WriteWindow(long floorBytes, long bytesMax)
     private const int FloorPerReserve = 8;
     private const double ProbeBytesPerSecond = 512 << 10;
     private const double ProbeDelayPerAge = 0.75;
+    private const double ProbeDelaySecondsMin = 0.5;
 
     /// <summary>
     /// A write may use the reserve only if this many writes of its size would fit into the free part. That leaves room
@@ -65,10 +62,11 @@ public sealed class WriteWindow(long floorBytes, long bytesMax)
     /// How long a full window waits without a reply before it admits one write as a probe. For large writes, the delay
     /// grows with the age of the oldest write in the log, or the probes would swamp a narrow link.
     /// </summary>
-    public static TimeSpan ProbeDelay(long lastCost, TimeSpan age) =>
-        TimeSpan.FromSeconds(
-            Math.Clamp(age.TotalSeconds * ProbeDelayPerAge, 0.5, 0.5 + (lastCost / ProbeBytesPerSecond))
-        );
+    public static TimeSpan ProbeDelay(long lastCost, TimeSpan age)
+    {
+        var secondsMax = ProbeDelaySecondsMin + (lastCost / ProbeBytesPerSecond);
+        return TimeSpan.FromSeconds(Math.Clamp(age.TotalSeconds * ProbeDelayPerAge, ProbeDelaySecondsMin, secondsMax));
+    }
 
     public long BytesAt(Instant now, TimeSpan wait) =>
         (long)Math.Min(Floor + (RateAt(now) * _idleShare * wait.TotalSeconds / WaitDivisor), bytesMax);

@@ -43,9 +43,6 @@ public sealed class NodeCalls
         _peers = peers;
         _options = options;
         Identity = new CallerIdentity(node, security, call => AskAsync(call, NodeRequest.ReadIndex));
-        calls.Writes = Writes;
-        calls.TimeoutError = TimeoutError;
-        options.Audit?.Identity = Identity;
     }
 
     internal CallerIdentity Identity { get; }
@@ -220,7 +217,7 @@ public sealed class NodeCalls
     /// Chooses the same error as etcd (server.go, parseProposeCtxErr): the leader failed while the request waited, the
     /// connection was lost, or neither.
     /// </summary>
-    private EtcdError TimeoutError(long started)
+    internal EtcdError TimeoutError(long started)
     {
         var status = _node.Status;
         var waited = _options.Time.GetElapsedTime(started);
