@@ -80,3 +80,4 @@
   - {name: The .NET client in detail, href: reference/client.md}
   - {name: Kubernetes without Helm, href: reference/manifests.md}
   - {name: Rare procedures, href: reference/procedures.md}
+  - {name: Steps for old releases, href: reference/old-releases.md}

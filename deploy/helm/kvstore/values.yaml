@@ -7,7 +7,7 @@ size: 3
 # It first waits for a minute, or for ETCD_REPLACE_AFTER in `settings`.
 autoRepair: false
 
-# For a rendered chart: set it once the cluster runs, so that pods with empty volumes never found a new one. Helm records this by itself.
+# For a rendered chart: set it once the cluster runs, so that pods with empty volumes never bootstrap a new one. Helm records this by itself.
 # From then on, a job checks each sync of Argo CD first. The account, Secrets and volumes that a change names must exist before that sync.
 founded: false
 

@@ -71,13 +71,14 @@ public sealed class KvClient : IKvClient
     public LimitCalls Limits { get; }
 
     /// <summary>
-    /// Locks for which a member waits on behalf of the client. <see cref="Locks"/> also work if that member fails.
+    /// The server's Lock service, in which a member waits on behalf of the client. In contrast, <see cref="Locks"/>
+    /// runs in the client, and so keeps waiting if that member fails.
     /// </summary>
     public LockCalls Lock { get; }
 
     /// <summary>
-    /// Elections for which a member waits on behalf of the client. <see cref="Elections"/> also work if that member
-    /// fails.
+    /// The server's Election service, in which a member waits on behalf of the client. In contrast,
+    /// <see cref="Elections"/> runs in the client, and so keeps waiting if that member fails.
     /// </summary>
     public ElectionCalls Election { get; }
 

@@ -34,8 +34,8 @@ public sealed record PeerTransportOptions
     public TlsClientOptions? Tls { get; init; }
 
     /// <summary>
-    /// Maximum number of peers that we connect to because they connected first. A cluster has up to seven members.
-    /// Without a limit, unknown clients could make us open any number of connections.
+    /// Maximum number of peers that we connect to because they connected first. A cluster usually has at most seven
+    /// members. Without a limit, unknown clients could make us open any number of connections.
     /// </summary>
     public int PeersMax { get; init; } = 64;
 

@@ -11,8 +11,15 @@ public sealed class CompatibilityTests
         MarkdownPage.Compare("docs/reference/compatibility.md", DifferencesPage.Write(Kinds.All()));
 
     [Fact]
-    public void ContractPage_SaysWhatTheTestsShow() =>
-        MarkdownPage.Compare("docs/internals/testing/contract.md", ContractPage.Write(Kinds.All()));
+    public void ContractPage_SaysWhatTheTestsShow()
+    {
+        var kinds = Kinds.All();
+        var report = Path.Combine(Checkout.Root, ContractPage.ReportPath);
+        Directory.CreateDirectory(Path.GetDirectoryName(report)!);
+        File.WriteAllText(report, ContractPage.WriteReport(kinds));
+
+        MarkdownPage.Compare("docs/internals/testing/contract.md", ContractPage.WriteSummary(kinds));
+    }
 
     [Fact]
     public void EveryCitedTest_Exists()

@@ -3,18 +3,20 @@ using System.Globalization;
 namespace KvStore.Architecture.Tests;
 
 /// <summary>
-/// Generates docs/internals/testing/contract.md, which lists each promise of etcd with the tests that cover it.
+/// Generates the report that lists each promise of etcd with its tests, and the report's summary in
+/// docs/internals/testing/contract.md.
 /// </summary>
 internal static class ContractPage
 {
-    public static string Write(IReadOnlyList<Kind> kinds)
+    public const string ReportPath = ".cache/contract.md";
+
+    public static string WriteSummary(IReadOnlyList<Kind> kinds)
     {
         var page = new MarkdownPage();
-        page.Heading("# The contract with etcd's users, row by row");
-        page.Line(
-            "Everything that users of etcd 3.7 can rely on, with the tests that show it. [COMPATIBILITY](../../reference/compatibility.md) says what differs."
-        );
-        page.Line("");
+        page.Heading("# The contract with etcd's users");
+        page.Line("The contract has a row for everything that users of etcd 3.7 can rely on.");
+        page.Line("Tests that compare answers [run etcd 3.5](../TESTING.md#which-etcd).");
+        page.Line($"`./build.sh test architecture` writes all rows with their tests to `{ReportPath}`.");
         page.Table(
             ["Kind", "Rows", "Tested", "By design", "Missing"],
             [
@@ -23,13 +25,23 @@ internal static class ContractPage
             ]
         );
         page.Line("");
-        page.Line("- *Tested*: the named test fails if KvStore does not do this.");
+        page.Line("- *Tested*: a test fails if KvStore does not do this.");
         page.Line("- *By design*: it has no meaning in KvStore, or differs on purpose; the row says why.");
         page.Line("- *Missing*: KvStore does not do this, or no test shows it.");
-        page.Line("");
-        page.Line(
-            "`KvStore.Architecture.Tests` writes this page with `KVSTORE_REWRITE=1`, from the protos, the code, its tables and the notes of other tests. Do not edit it."
-        );
+        page.Heading("## Exceptions");
+        var exceptions =
+            from kind in kinds
+            from row in kind.Rows
+            where row.Missing is not null || row.ByDesign is not null
+            select new[] { kind.Title, Coded(row.Key), Evidence(row) };
+        page.Table(["Kind", "Row", "Reason"], exceptions);
+        return page.MadeFrom("the protos, the code, and the tables and notes of the tests");
+    }
+
+    public static string WriteReport(IReadOnlyList<Kind> kinds)
+    {
+        var page = new MarkdownPage();
+        page.Heading("# The contract with etcd's users, row by row");
         foreach (var kind in kinds)
         {
             page.Heading($"## {kind.Title}");

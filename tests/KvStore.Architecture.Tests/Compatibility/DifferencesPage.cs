@@ -12,7 +12,7 @@ internal static class DifferencesPage
         page.Line(
             "KvStore behaves as etcd 3.7. Clients, flags, errors, metrics, JSON paths, snapshots and the command line work as with etcd, except for what this page lists."
         );
-        page.Line("[The contract](../internals/testing/contract.md) names the test for each of them.");
+        page.Line("[The contract](../internals/testing/contract.md) says how much of that is tested.");
         page.Line("The tests run etcd 3.5 beside KvStore; what 3.7 does differently is taken from its source.");
         AppendMissing(page, kinds);
         AppendDifferences(page);

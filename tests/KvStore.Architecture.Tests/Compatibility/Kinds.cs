@@ -15,7 +15,7 @@ namespace KvStore.Architecture.Tests;
 /// </summary>
 internal static class Kinds
 {
-    private const string Seen = "compared with etcd's";
+    private const string Seen = "compared with those of etcd 3.5";
 
     private static readonly FileDescriptor[] _protos =
     [

@@ -49,7 +49,10 @@ internal static class FindingsPage
             "A member has a leader, but a linearizable read from it fails. Or a member without a vote has stopped serving."
         ),
         [Ailment.MemberDown] = (Warning, "A member does not answer, and the others do not hear from it."),
-        [Ailment.MemberNotStarted] = (Warning, "A member was added, or is a founder, but has never joined the others."),
+        [Ailment.MemberNotStarted] = (
+            Warning,
+            "A member was added, or is an initial member, but has never joined the others."
+        ),
         [Ailment.MemberCatchingUp] = (Warning, "A member runs, and receives a snapshot or old entries of the log."),
         [Ailment.MemberBehind] = (
             Warning,

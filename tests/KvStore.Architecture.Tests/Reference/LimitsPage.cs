@@ -94,6 +94,10 @@ internal static class LimitsPage
                 Time(_api.RequestTimeout * QueuedWrite.TimeoutShare)
             ),
             (
+                "Longest time of a write without a deadline, whose timeout begins anew after that wait",
+                Time(_api.RequestTimeout * (1 + QueuedWrite.TimeoutShare))
+            ),
+            (
                 $"Lists above {Bytes(Constant("Api.ListPermit.BytesMin"))} that a busy member runs at once, for each [processor](memory.md#processors); further ones wait",
                 Count(_api.ListsMax / Processors.Count)
             ),
@@ -150,7 +154,7 @@ internal static class LimitsPage
             ["Budget", .. _budgets.Select(static budget => Bytes(budget.Bytes))],
             [
                 Row("Cache of the store", static budget => budget.BlockCacheBytes),
-                Row("Each table of new writes", static budget => budget.WriteBufferBytes),
+                Row("Each memtable", static budget => budget.WriteBufferBytes),
                 Row("Heap", static budget => budget.HeapBytes),
                 Row("Part of the heap for keys and leases", static budget => budget.KeyBytes),
                 Row("Largest request, whatever `--max-request-bytes` allows", static budget =>

@@ -19,7 +19,7 @@ public sealed class KubernetesReportTests
 
         lines.Should().Contain("| Medians | KvStore, 100 nodes | etcd, 100 nodes | earlier, 50 nodes |");
         lines.Should().Contain("| trials that pass | 3 of 3 | 2 of 3 | 0 of 1 |");
-        lines.Should().ContainMatch("| processor time * | 2.00 (1.00 to 9.00) | 4.00 (3.00 to 5.00) | – |");
+        lines.Should().ContainMatch("| CPU time * | 2.00 (1.00 to 9.00) | 4.00 (3.00 to 5.00) | – |");
     }
 
     [Theory]

@@ -153,12 +153,12 @@ internal sealed class ArchiveBenchmark(string server) : IDisposable
             throw new InvalidOperationException(restore.Errors);
         Console.WriteLine(
             Invariant(
-                $"Restore of {gigabytes} GB: {Stopwatch.GetElapsedTime(started).TotalSeconds:0.0} s, {seconds:0.0} s of processor time, {megabytes:N0} MB of memory.\n"
+                $"Restore of {gigabytes} GB: {Stopwatch.GetElapsedTime(started).TotalSeconds:0.0} s, {seconds:0.0} s of CPU time, {megabytes:N0} MB of memory.\n"
             )
         );
     }
 
-    /// <summary>The peak of memory and the processor time so far. Null if the process is ending.</summary>
+    /// <summary>The peak of memory and the CPU time so far. Null if the process is ending.</summary>
     private static (double Megabytes, double Seconds)? UseOf(int process)
     {
         try

@@ -82,7 +82,7 @@ internal static class KubernetesReport
                 MarkdownTable.Cells(["trials that pass", .. passes]),
                 Of("99 % of the writes, in ms", static trial => Millis(trial.Result?.Writes, 99)),
                 Of("longest list, in ms", static trial => Millis(trial.Result?.Lists, 100)),
-                Of("processor time of all members, in cores", static trial => trial.Costs?.Cores),
+                Of("CPU time of all members, in cores", static trial => trial.Costs?.Cores),
                 Of("largest resident set of a member, in MiB", static trial => trial.Costs?.ResidentMegabytes),
                 Of("the same without mapped files, in MiB", static trial => trial.Costs?.OwnMegabytes),
                 Of("data directory of a member, in MiB", static trial => trial.Costs?.DiskMegabytes),

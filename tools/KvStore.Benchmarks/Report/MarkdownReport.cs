@@ -107,9 +107,9 @@ internal static class MarkdownReport
                 CultureInfo.InvariantCulture,
                 $"- \"The same\" means within {ComparedRow.SamePercent} %. A larger difference is \"probable\" unless it exceeds both spreads together."
             );
-        text.AppendLine("- CPU is the processor time of all members for one operation.");
+        text.AppendLine("- CPU is the CPU time of all members for one operation.");
         text.AppendLine(
-            "- Memory is the peak of the largest member. Own memory (`RssAnon`) is what the system cannot take back. Resident memory (`VmHWM`) also counts the pages of the program and of mapped files, such as etcd's database."
+            "- Memory is the peak of the largest member. Own MB is the anonymous memory (`RssAnon`), which is what the system cannot take back. Resident memory (`VmHWM`) also counts the pages of the program and of mapped files, such as etcd's database."
         );
         text.AppendLine(
             CultureInfo.InvariantCulture,

@@ -6,7 +6,7 @@ namespace KvStore.Benchmarks;
 
 /// <summary>
 /// A group's rows as bars on a logarithmic scale, as SVG: to the right of the line at 1 we are better than etcd, to the
-/// left worse. The upper bar of a row is its figure, the lower one the servers' processor time.
+/// left worse. The upper bar of a row is its figure, the lower one the servers' CPU time.
 /// </summary>
 internal static class RatioChart
 {
@@ -36,7 +36,7 @@ internal static class RatioChart
             $"""<text x="12" y="20" font-size="14" font-weight="bold">{Text(title)}: times better than etcd</text>"""
         );
         svg.AppendLine(
-            """<rect x="700" y="10" width="10" height="10" fill="#2f6fb0"/><text x="714" y="19">figure</text><rect x="764" y="10" width="10" height="10" fill="#b9c6d3"/><text x="778" y="19">processor time</text>"""
+            """<rect x="700" y="10" width="10" height="10" fill="#2f6fb0"/><text x="714" y="19">figure</text><rect x="764" y="10" width="10" height="10" fill="#b9c6d3"/><text x="778" y="19">CPU time</text>"""
         );
         foreach (var times in new[] { 0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 50, 100 })
         {

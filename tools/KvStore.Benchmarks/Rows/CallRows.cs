@@ -8,7 +8,7 @@ namespace KvStore.Benchmarks;
 internal static class CallRows
 {
     private const string Method =
-        "Each row has new servers, which hold 10,000 keys of 256 B. h2load needs little processor time itself, so it shows "
+        "Each row has new servers, which hold 10,000 keys of 256 B. h2load needs little CPU time itself, so it shows "
         + "the servers best. It sends one request over and over, with a deadline, on 20 connections with 25 streams each.";
 
     private static readonly KeySpace Keys = new();

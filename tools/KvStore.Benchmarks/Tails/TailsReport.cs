@@ -20,7 +20,7 @@ internal sealed class TailsReport(
     /// The aim is to have none. But half of the full load keeps two cores nine tenths busy, because fewer puts share
     /// each sync and message. Profiles show three causes: the leader's collector compacts its heap and stops all
     /// threads; a compaction runs on all members at once; a snapshot keeps a member and its client busy, and RocksDB
-    /// first writes its memory table.
+    /// first writes its memtable.
     /// </summary>
     private static readonly TimeSpan LongPause = TimeSpan.FromMilliseconds(20);
 
@@ -52,7 +52,7 @@ internal sealed class TailsReport(
             $"- The members synced their logs {syncs.All:n0} times; {syncs.Over16Ms:n0} of these syncs took more than 16 ms."
         );
         Line(
-            $"- The largest member had at most {memory.OwnPeak:n0} MB of own memory, and {memory.ResidentPeak:n0} MB resident.\n"
+            $"- The largest member had at most {memory.OwnPeak:n0} MB of anonymous memory, and {memory.ResidentPeak:n0} MB resident.\n"
         );
         Line($"Measured on:\n");
         foreach (var line in Machine.Lines())

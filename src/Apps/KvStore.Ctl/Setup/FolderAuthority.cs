@@ -44,7 +44,8 @@ internal sealed class FolderAuthority(ClusterFolder folder, Invocation call)
     public List<string> Holders => [.. folder.Names(".crt").Where(static name => !IsOfAuthority(name))];
 
     /// <summary>
-    /// The holders whose certificates this CA issued. The folder may also have other CAs, and their certificates.
+    /// The names of the members and clients whose certificates this CA issued. The folder may also have other CAs, and
+    /// their certificates.
     /// </summary>
     public List<string> OwnHolders => Holders.FindAll(name => IsOwn(Find(name)!));
 

@@ -133,7 +133,7 @@ public static class MetricTable
         new("process_virtual_memory_max_bytes", Gauge, "Maximum virtual memory in bytes."),
         new("process_network_receive_bytes_total", Counter, "Bytes received over IPv4 by all processes of this network namespace."),
         new("process_network_transmit_bytes_total", Counter, "Bytes sent over IPv4 by all processes of this network namespace."),
-        new("process_cpu_seconds_total", Counter, "Processor time used, in seconds."),
+        new("process_cpu_seconds_total", Counter, "CPU time used, in seconds."),
         new("process_start_time_seconds", Gauge, "Unix time at which the process started."),
         new("process_open_fds", Gauge, "Open file descriptors."),
         new("process_max_fds", Gauge, "Maximum number of open file descriptors."),
@@ -197,10 +197,10 @@ public static class MetricTable
         new("kvstore_catch_up_blocked", Gauge, "Is 1 while a member cannot catch up. Labels: `member`, `reason`."),
         new("kvstore_auth_tokens", Gauge, "Valid authentication tokens."),
         new("kvstore_store_files_size_in_bytes", Gauge, "Disk space of the database files, after compression. Defragment makes it as small as possible."),
-        new("kvstore_store_waiting_tables", Gauge, "Tables of new writes that wait for the disk, by `work`: full ones in memory for a `flush`, and flushed ones for a `merge`. Up to twelve of the latter are normal."),
+        new("kvstore_store_waiting_tables", Gauge, "Memtables that wait for the disk, by `work`: full ones in memory for a `flush`, and flushed ones for a `merge`. Up to twelve of the latter are normal."),
         new("kvstore_store_pending_merge_bytes", Gauge, "An estimate of what the merges that are due will write."),
         new("kvstore_store_write_limit_bytes_per_second", Gauge, "The rate at which this member admits its clients' writes while flushes or merges are behind. 0 if there is no limit."),
-        new("kvstore_store_write_stall_seconds_total", Counter, "Time for which the store has delayed writes, because too many tables waited."),
+        new("kvstore_store_write_stall_seconds_total", Counter, "Time for which the store has delayed writes, because too many memtables waited."),
     ];
 
     private static readonly Dictionary<string, Metric> _byName = All.ToDictionary(

@@ -10,6 +10,6 @@ internal sealed class AddressRotation
 {
     private readonly ConcurrentDictionary<DnsEndPoint, uint> _turns = new();
 
-    /// <summary>Zero for the first connection.</summary>
+    /// <summary>Counts a new connection to this name, and returns the number of earlier connections to it.</summary>
     public uint Next(DnsEndPoint name) => _turns.AddOrUpdate(name, 0, static (_, turn) => turn + 1);
 }

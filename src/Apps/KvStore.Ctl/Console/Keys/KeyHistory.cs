@@ -8,8 +8,9 @@ using KvStore.Protocol.Mvcc;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Reads a key's versions, newest first, each at the next newer one's mod revision minus 1. It stops where the key did
-/// not exist, unless the request has `search`: a <see cref="DeletionSearch"/> is expensive for the member.
+/// Reads a key's versions, newest first. To find the previous version, it reads the key at the revision just before the
+/// current version was written. It stops where the key did not exist, unless the request has `search`: a
+/// <see cref="DeletionSearch"/> is expensive for the member.
 /// </summary>
 internal sealed class KeyHistory(KeyReader read, KvClient client)
 {
