@@ -226,6 +226,22 @@ tests:
         eval_time: 2h
         exp_samples: [{labels: '{instance="nearly-full"}', value: 1}, {labels: '{instance="filling"}', value: 1}]
 
+  - name: a disk fires if it has few free inodes, unless its file system has no limit
+    interval: 5m
+    input_series:
+      - {series: 'kvstore_disk_free_inodes{instance="few"}', values: 9000x4}
+      - {series: 'kvstore_disk_inodes{instance="few"}', values: 1000000x4}
+      - {series: 'kvstore_disk_free_inodes{instance="large"}', values: 50000x4}
+      - {series: 'kvstore_disk_inodes{instance="large"}', values: 1000000x4}
+      - {series: 'kvstore_disk_free_inodes{instance="small"}', values: 3000x4}
+      - {series: 'kvstore_disk_inodes{instance="small"}', values: 4000x4}
+      - {series: 'kvstore_disk_free_inodes{instance="unlimited"}', values: 0x4}
+      - {series: 'kvstore_disk_inodes{instance="unlimited"}', values: 0x4}
+    promql_expr_test:
+      - expr: count by (instance, resource) (ALERTS{alertname="DiskLow", alertstate="firing"})
+        eval_time: 15m
+        exp_samples: [{labels: '{instance="few", resource="inodes"}', value: 1}]
+
   - name: a certificate fires from 30 days before its end, and links to the installed page
     interval: 5m
     input_series:

@@ -127,10 +127,11 @@ groups:
         expr: >-
           kvstore_disk_free_bytes < 0.15 * kvstore_disk_size_bytes < 10e9
           or kvstore_disk_free_bytes < 0.5 * kvstore_disk_size_bytes and predict_linear(kvstore_disk_free_bytes[2h], 4 * 3600) < 0
+          or label_replace(kvstore_disk_free_inodes < 0.15 * kvstore_disk_inodes < 10000, "resource", "inodes", "", "")
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: the disk of {{ $labels.directory }} is filling up, and has {{ humanize $value }}B free."
+          summary: "{{ $labels.instance }}: the disk of {{ $labels.directory }} is filling up, and has {{ if ne $labels.resource `inodes` }}{{ humanize $value }}B free{{ else }}{{ $value }} free inodes{{ end }}."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#disklow'
       - alert: SpaceLow
         expr: 100 * etcd_mvcc_db_total_size_in_bytes / etcd_server_quota_backend_bytes > 85
