@@ -271,6 +271,9 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
             _ => _background.TryPost(new BackgroundMessage.Ask(id, request)) || (_isClosed && id.IsNone),
         };
 
+    /// <summary>The directory of the member's store, which changes with each received snapshot. Any thread.</summary>
+    public string StorePath => _catalog.Current;
+
     /// <summary>False for a copy, a snapshot that is still received, and a replaced store. Any thread.</summary>
     public bool IsOwnStore(string directory) => directory == _catalog.Current;
 

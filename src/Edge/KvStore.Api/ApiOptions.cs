@@ -62,6 +62,9 @@ public sealed record ApiOptions
     /// <summary>How many large lists a busy member runs at once (<see cref="ListPermit"/>).</summary>
     public int ListsMax { get; init; } = 8 * Processors.Count;
 
+    /// <summary>The <see cref="ReportedSize.PeakBytes"/> from before the member's restart.</summary>
+    public long SavedPeakBytes { get; init; }
+
     /// <summary>How many work items wait in the thread pool. Tests replace this, because they share one pool.</summary>
     internal Func<long> WaitingWork { get; init; } = static () => ThreadPool.PendingWorkItemCount;
 

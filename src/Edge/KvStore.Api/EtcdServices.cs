@@ -127,6 +127,7 @@ public sealed class EtcdServices : IDisposable
             security.Tokens,
             health,
             measures,
+            quota.Size,
             new LimitMetrics(node, accounts),
             () => leases.Renewals
         );
@@ -157,6 +158,8 @@ public sealed class EtcdServices : IDisposable
     public LoadRefusals Refusals { get; }
 
     public KeyMemory Keys => _quota.Keys;
+
+    public ReportedSize Size => _quota.Size;
 
     public MemberMetrics Metrics { get; }
 

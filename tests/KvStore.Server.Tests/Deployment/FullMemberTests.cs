@@ -80,6 +80,40 @@ public sealed class FullMemberTests
         judged.ExitCode.Should().Be(0, judged.Output + judged.Errors);
     }
 
+    /// <summary>Maintenance jobs for etcd defragment, and clear the alarm, only if they see unused space.</summary>
+    [Theory]
+    [InlineData("defrag")]
+    [InlineData("alarm disarm")]
+    public async Task Size_DuringNoSpace_KeepsItsPeakOverACompactionAndARestart(string endingCommand)
+    {
+        using var folder = new TestFolder();
+        using var member = ServerProcess.OneMember(Checkout.Server, folder.Path, $"--quota-backend-bytes={Quota}");
+        member.Start();
+        await member.UntilReadyAsync();
+        using var http = new HttpClient();
+        var (puts, _) = await FillAsync(http, member);
+        await AskAsync(http, member, "/v3/kv/compaction", $$"""{"revision":"{{puts + 1}}","physical":true}""");
+        await AssertUnusedAsync(0.85 * Quota, Quota);
+
+        var saved = folder.Combine("member/snap/db-0/peak-size");
+        await Until.TrueAsync(() => File.Exists(saved));
+        await member.TerminateAsync();
+        member.Start();
+        await member.UntilLoggedAsync("ready to serve client requests");
+        await AssertUnusedAsync(0.85 * Quota, Quota);
+
+        await Kvctl.At(member.Endpoint).SucceedAsync(endingCommand.Split(' '));
+        await AssertUnusedAsync(0, 0);
+
+        async Task AssertUnusedAsync(double bytesMin, double bytesMax)
+        {
+            var status = await AskAsync(http, member, "/v3/maintenance/status", "{}");
+            double size = Number(status, "dbSize");
+            (size - Number(status, "dbSizeInUse")).Should().BeInRange(bytesMin, bytesMax);
+            (await MetricsPage.ReadAsync(http, member))["etcd_mvcc_db_total_size_in_bytes"].Should().Be(size);
+        }
+    }
+
     [Fact]
     public async Task Defragment_AfterACompaction_ShrinksTheFiles()
     {

@@ -264,7 +264,12 @@ internal sealed class KvServer : IAsyncDisposable
         _parts.Metrics.Network = network;
         _parts.Metrics.Peers.Rivals = gate.Rivals;
         lateNetwork.Attach(network);
-        var api = _parts.Api with { Audit = _audit?.Trail, ArchiveStatus = _archive is null ? null : _archive.Status };
+        var api = _parts.Api with
+        {
+            Audit = _audit?.Trail,
+            ArchiveStatus = _archive is null ? null : _archive.Status,
+            SavedPeakBytes = PeakSizeFile.Read(_parts, node),
+        };
         var ids = new RequestIds(node.Status.Self, Entropy.NextSeed());
         _services = new EtcdServices(node, _parts.Calls, ids, new ServerPeerCalls(network), api, _parts.Auth.Security);
         NonVoterSetup.Attach(_services.NonVoter, Options, _parts.Pins, Logger);

@@ -21,6 +21,7 @@ internal sealed class MemberTick(
     private readonly LateHeartbeatLog _lateHeartbeats = new(parts.Logger, parts.Options.HeartbeatInterval);
     private readonly CatchUpLog _catchUps = new(parts.Logger);
     private readonly CorruptLeader _corruptLeader = new(member.Node, member.Services.Calls);
+    private readonly PeakSizeFile _peakSize = new(parts, member.Node, member.Services.Size.PeakBytes);
 
     public void Run(Instant now)
     {
@@ -36,6 +37,8 @@ internal sealed class MemberTick(
         _catchUps.OnTick(now, node.Status.CatchUpReports);
         _corruptLeader.OnTick();
         parts.Memory.OnTick(now, services, peers.Network, node.Status);
+        services.Size.Observe();
+        _peakSize.OnTick(services.Size.PeakBytes);
         // Propose the history ID with the overload for lists: the one for a single command may make this thread wait
         // for the disk.
         if (gate.OnTick(now) is { } command)

@@ -19,6 +19,8 @@ internal sealed class QuotaGuard(IKvNode node, NodeCalls calls, ApiOptions optio
 
     public KeyMemory Keys { get; } = new(node, options.Memory);
 
+    public ReportedSize Size { get; } = new(node, options.SavedPeakBytes);
+
     /// <summary>The quota as etcd reports it: negative for none.</summary>
     public long LimitBytes => _quota.LimitBytes;
 
@@ -58,6 +60,8 @@ internal sealed class QuotaGuard(IKvNode node, NodeCalls calls, ApiOptions optio
         request.WriteInt64Field(AlarmRequest.IsOfMemoryFieldNumber, Keys.IsFull ? 1 : 0);
         // If this proposal fails, the next refused write retries it.
         await calls.ProposeWithoutUserAsync(call: null, CommandKind.Alarm, request.WrittenSpan).ConfigureAwait(false);
+        // The refused client may compact before the next tick sees the peak.
+        Size.Observe();
         return EtcdErrors.NoSpace;
     }
 }

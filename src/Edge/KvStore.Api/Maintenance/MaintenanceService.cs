@@ -29,14 +29,13 @@ internal sealed class MaintenanceService(
     {
         (await calls.Identity.CheckKnownAsync(GrpcCall.Of(context)).ConfigureAwait(false)).ThrowIfRefused();
         var status = node.Status;
-        var bytes = node.Applied.DatabaseBytes;
+        var size = quota.Size.Observe();
         var response = new StatusResponse
         {
             Header = headers.Current(),
             Version = options.EtcdVersion,
-            DbSize = bytes,
-            // Compacted data does not count in the size, so there is nothing to defragment.
-            DbSizeInUse = bytes,
+            DbSize = size.TotalBytes,
+            DbSizeInUse = size.InUseBytes,
             DbSizeQuota = quota.LimitBytes,
             Leader = status.Leader.Value,
             RaftIndex = status.CommitIndex.Value,
@@ -151,6 +150,7 @@ internal sealed class MaintenanceService(
             options.Events.OnDefragmentStarted?.Invoke();
             (await calls.AskAsync(call, NodeRequest.AwaitSweep).ConfigureAwait(false)).OrThrow();
             (await calls.MergeStoreAsync(call).ConfigureAwait(false)).OrThrow();
+            quota.Size.OnDefragmented();
             return new DefragmentResponse();
         }
         finally

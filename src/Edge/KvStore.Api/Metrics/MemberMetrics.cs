@@ -16,6 +16,7 @@ public sealed class MemberMetrics
     private readonly ICallerTokens _tokens;
     private readonly HealthCounts _health;
     private readonly ServiceMeasures _measures;
+    private readonly ReportedSize _size;
     private readonly LimitMetrics _limits;
     private readonly Func<long> _renewals;
 
@@ -27,6 +28,7 @@ public sealed class MemberMetrics
         ICallerTokens tokens,
         HealthCounts health,
         ServiceMeasures measures,
+        ReportedSize size,
         LimitMetrics limits,
         Func<long> renewals
     )
@@ -39,6 +41,7 @@ public sealed class MemberMetrics
         _tokens = tokens;
         _health = health;
         _measures = measures;
+        _size = size;
         _limits = limits;
         _renewals = renewals;
     }
@@ -133,8 +136,9 @@ public sealed class MemberMetrics
         text.Only("etcd_mvcc_txn_total", counts.Txns + _measures.ReadTxns);
         text.Only("etcd_mvcc_range_total", counts.Reads + _measures.Reads);
         text.Only("etcd_debugging_mvcc_total_put_size_in_bytes", writes.PutBytes);
-        text.Only("etcd_mvcc_db_total_size_in_bytes", _node.Applied.DatabaseBytes);
-        text.Only("etcd_mvcc_db_total_size_in_use_in_bytes", _node.Applied.DatabaseBytes);
+        var size = _size.Observe();
+        text.Only("etcd_mvcc_db_total_size_in_bytes", size.TotalBytes);
+        text.Only("etcd_mvcc_db_total_size_in_use_in_bytes", size.InUseBytes);
         _files.WriteTo(text);
         using var view = _node.OpenView();
         text.Only("etcd_mvcc_db_open_read_transactions", view.OpenViews);
