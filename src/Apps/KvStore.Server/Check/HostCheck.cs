@@ -42,12 +42,15 @@ internal sealed class HostCheck(ServerOptions options, string? unitFile, CheckRe
                     $"--data-dir: cannot write {foreign}; give the member's directories to its user (chown -R)"
                 );
             var used = TakeoverFiles.InUse(_files, _given);
-            hasData = TakeoverFiles.Find(_files, _given) == DirectoryOwner.Etcd || MemberData.HasLog(_files, used);
+            var isOfEtcd = TakeoverFiles.Find(_files, _given) == DirectoryOwner.Etcd;
+            hasData = isOfEtcd || MemberData.HasLog(_files, used);
             // A log without a store is only a warning: a first start that was killed leaves an empty log and no store.
             if (hasData && _files.List(used.StoreDirectory).Count == 0)
                 report.Warn(
                     $"--data-dir: the member has a log, but no store in {used.StoreDirectory}, so a start may fail; is its disk mounted?"
                 );
+            if (hasData && !isOfEtcd)
+                StoreFilesCheck.Run(_files, used, report);
             // Only a warning: a start first removes the copy of an interrupted conversion, which may make room.
             if (LayoutConversion.Obstacle(_files, used, options.StoreLayout) is { } obstacle)
                 report.Warn(obstacle);
