@@ -1,10 +1,12 @@
 using KvStore.Platform;
+using KvStore.Platform.Linux;
 
 namespace KvStore.RocksDb;
 
 /// <summary>
 /// Reads many keys with RocksDB's MultiGet, in groups of bounded size, and mostly without filling the block cache (ADR
-/// 0063). Any thread.
+/// 0063). MultiGet reads one block after the other, so while values come from the disk, several threads read them. Any
+/// thread.
 /// </summary>
 internal sealed class BatchReads(DatabaseHandle database, RocksStoreOptions options) : IDisposable
 {
@@ -24,13 +26,25 @@ internal sealed class BatchReads(DatabaseHandle database, RocksStoreOptions opti
     /// </summary>
     private const int GroupsPerFill = 31;
 
+    /// <summary>
+    /// The threads that help all lists together. A sync of the log may wait behind one read of each thread, which is
+    /// about 2 ms at 3,000 IOPS.
+    /// </summary>
+    private const int ThreadsMax = 7;
+
     private readonly ReadOptionsHandle _filling = new(upperBoundExclusive: [], fillCache: true, aheadBytes: 0);
     private readonly ReadOptionsHandle _passing = new(upperBoundExclusive: [], fillCache: false, aheadBytes: 0);
 
     // A small value may share its block with a huge one, and MultiGet holds each block both compressed and
     // uncompressed. A scan may hold WaitingTablesMax such blocks, so half as many keys need as much memory as a scan.
     private readonly int _keysMax = Math.Min(GroupKeysMax, options.WaitingTablesMax / 2);
+
+    // Each thread reads one key at a time, so together they need no more memory than one group.
+    private readonly ReadThreads _threads = new(Math.Min(ThreadsMax, options.WaitingTablesMax / 2));
     private uint _groups;
+
+    /// <summary>Whether the latest reads needed the disk. Cached values are read faster by one thread.</summary>
+    private volatile bool _isCold;
 
     /// <summary>Implements <see cref="IOrderedStore.TryGetMany"/>.</summary>
     public bool TryRead(
@@ -42,6 +56,8 @@ internal sealed class BatchReads(DatabaseHandle database, RocksStoreOptions opti
     {
         while (!places.IsEmpty)
         {
+            if (_isCold)
+                return TryReadOverlapped(keys, places, destination, marks);
             var keyLength = keys.Length / places.Length;
             var family = database.FamilyOf(keys[..keyLength]);
             var countMax = GroupLength(places, _keysMax);
@@ -56,8 +72,7 @@ internal sealed class BatchReads(DatabaseHandle database, RocksStoreOptions opti
             }
 
             var keyBytes = keyLength * count;
-            var read = Interlocked.Increment(ref _groups) % GroupsPerFill == 0 ? _filling : _passing;
-            if (!family.TryGetMany(read, keys[..keyBytes], places[..count], destination))
+            if (!TryReadGroup(family, keys[..keyBytes], places[..count], destination))
                 return false;
             keys = keys[keyBytes..];
             places = places[count..];
@@ -80,5 +95,50 @@ internal sealed class BatchReads(DatabaseHandle database, RocksStoreOptions opti
         while (count < Math.Min(places.Length, keysMax) && bytes + places[count].Length <= GroupBytesMax)
             bytes += places[count++].Length;
         return count;
+    }
+
+    private unsafe bool TryReadOverlapped(
+        ReadOnlySpan<byte> keys,
+        ReadOnlySpan<ValuePlace> places,
+        Span<byte> destination,
+        DeletionMarks marks
+    )
+    {
+        _isCold = false;
+        // Other threads cannot use spans. They get copies of the small ones, and the address of the destination.
+        var sharedKeys = keys.ToArray();
+        var sharedPlaces = places.ToArray();
+        var keyLength = keys.Length / places.Length;
+        var destinationLength = destination.Length;
+        var hasAll = true;
+        fixed (byte* pinned = destination)
+        {
+            var address = pinned;
+            _threads.Run(places.Length, index => ReadOne(index, new Span<byte>(address, destinationLength)));
+        }
+
+        return hasAll;
+
+        void ReadOne(int index, Span<byte> buffer)
+        {
+            var key = sharedKeys.AsSpan(index * keyLength, keyLength);
+            if (marks.Contains(key) || !TryReadGroup(database.FamilyOf(key), key, [sharedPlaces[index]], buffer))
+                hasAll = false;
+        }
+    }
+
+    private bool TryReadGroup(
+        ColumnFamily family,
+        ReadOnlySpan<byte> keys,
+        ReadOnlySpan<ValuePlace> places,
+        Span<byte> destination
+    )
+    {
+        var read = Interlocked.Increment(ref _groups) % GroupsPerFill == 0 ? _filling : _passing;
+        var blocksBefore = PageCache.BlocksReadByThread();
+        var hasAll = family.TryGetMany(read, keys, places, destination);
+        if (PageCache.BlocksReadByThread() != blocksBefore)
+            _isCold = true;
+        return hasAll;
     }
 }

@@ -23,6 +23,9 @@ internal static class Libc
     public const int LockNonBlocking = 4;
     public const int LockRelease = 8;
 
+    public const int AdviseRandom = 1;
+    public const int AdviseWillNeed = 3;
+
     public const int ErrorInterrupted = 4;
     public const int ErrorTryAgain = 11;
     public const int ErrorAccess = 13;
@@ -53,6 +56,12 @@ internal static class Libc
     /// <summary>Returns the error number as its result, not in errno.</summary>
     [DllImport("libc", EntryPoint = "posix_fallocate")]
     public static extern int FileAllocate(SafeFileHandle file, long offset, long length);
+
+    [DllImport("libc", EntryPoint = "posix_fadvise")]
+    public static extern int FileAdvise(SafeFileHandle file, long offset, long length, int advice);
+
+    [DllImport("libc", EntryPoint = "getrusage")]
+    public static extern int GetUsage(int who, ref nint usage);
 
     [DllImport("libc", EntryPoint = "flock", SetLastError = true)]
     public static extern int FileLock(SafeFileHandle file, int operation);

@@ -30,7 +30,11 @@ internal sealed class OpenOptions : IDisposable
     /// </summary>
     private const string Uncaching = "uncache_aggressiveness=10000";
 
-    /// <summary>Awaits each piece of a table, so that a sync of the log waits behind one piece only.</summary>
+    /// <summary>
+    /// Awaits each mebibyte of a table, so that a sync of the log does not wait behind the whole table (ADR 0079).
+    /// RocksDB looks for a due piece only when it empties its buffer, which holds up to a mebibyte
+    /// (writable_file_writer.cc). So the threshold must be lower than that, or a piece would have two buffers.
+    /// </summary>
     private const string Pacing = "strict_bytes_per_sync=true;bytes_per_sync=524288";
 
     /// <summary>

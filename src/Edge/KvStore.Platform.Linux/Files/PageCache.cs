@@ -1,0 +1,64 @@
+using System.Globalization;
+using System.Runtime.InteropServices;
+
+namespace KvStore.Platform.Linux;
+
+/// <summary>The system's cache of files. Any thread.</summary>
+public static class PageCache
+{
+    /// <summary>
+    /// <see cref="Load"/> awaits each piece of this size, so other requests to the disk wait behind one piece at most.
+    /// That is 4 ms at 125 MB/s.
+    /// </summary>
+    private const int PieceBytes = 512 << 10;
+
+    /// <summary>Linux may cut longer advice down to the disk's read-ahead, which has this size by default.</summary>
+    private const int AdviceBytes = 128 << 10;
+
+    /// <summary>A number that rises when the calling thread reads from a disk. Zero if the system has none.</summary>
+    public static long BlocksReadByThread()
+    {
+        const int OfThread = 1; // RUSAGE_THREAD
+        const int UsageWords = 36; // struct rusage, which is longer in musl than in glibc
+        const int BlocksReadAt = 11; // ru_inblock
+        if (!OperatingSystem.IsLinux())
+            return 0;
+        Span<nint> usage = stackalloc nint[UsageWords];
+        return Libc.GetUsage(OfThread, ref MemoryMarshal.GetReference(usage)) == 0 ? usage[BlocksReadAt] : 0;
+    }
+
+    /// <summary>The machine's memory that is free or only caches files. Zero outside Linux.</summary>
+    public static long AvailableBytes()
+    {
+        if (!OperatingSystem.IsLinux())
+            return 0;
+        foreach (var line in File.ReadLines("/proc/meminfo"))
+        {
+            if (line.Split(' ', StringSplitOptions.RemoveEmptyEntries) is ["MemAvailable:", var kibibytes, "kB"])
+                return long.Parse(kibibytes, CultureInfo.InvariantCulture) << 10;
+        }
+
+        return 0;
+    }
+
+    /// <summary>
+    /// Brings the first bytes of a file into the cache, in order. Unlike a read, this copies nothing, and does not mark
+    /// the pages as used, which would add them to the working set of a container. Only for Linux.
+    /// </summary>
+    public static void Load(string path, long bytes, CancellationToken stop)
+    {
+        using var file = File.OpenHandle(path, share: FileShare.ReadWrite | FileShare.Delete);
+        // The system's own read-ahead may be many times as large as a piece.
+        _ = Libc.FileAdvise(file, offset: 0, length: 0, Libc.AdviseRandom);
+        Span<byte> lastByte = stackalloc byte[1];
+        for (var start = 0L; start < bytes; start += PieceBytes)
+        {
+            stop.ThrowIfCancellationRequested();
+            var end = Math.Min(start + PieceBytes, bytes);
+            for (var offset = start; offset < end; offset += AdviceBytes)
+                _ = Libc.FileAdvise(file, offset, Math.Min(AdviceBytes, end - offset), Libc.AdviseWillNeed);
+            // Advice only starts the reads. This call waits for the last of them.
+            RandomAccess.Read(file, lastByte, end - 1);
+        }
+    }
+}

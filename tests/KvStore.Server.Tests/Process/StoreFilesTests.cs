@@ -1,0 +1,119 @@
+using System.Globalization;
+using System.Text.RegularExpressions;
+using KvStore.Testing;
+
+namespace KvStore.Server.Tests;
+
+/// <summary>How a member writes its table files, and what it does with them after a start.</summary>
+[Trait("Tier", "e2e")]
+public sealed class StoreFilesTests : IDisposable
+{
+    private const string Loaded = "loaded the store into the page cache";
+
+    private readonly TestFolder _folder = new();
+    private readonly ServerProcess _member;
+
+    public StoreFilesTests() => _member = ServerProcess.OneMember(Checkout.Server, Data);
+
+    private string Data => _folder.Combine("data");
+
+    public void Dispose()
+    {
+        _member.Dispose();
+        _folder.Dispose();
+    }
+
+    [Theory]
+    [InlineData(500, 1000, 8000, 500)]
+    [InlineData(2000, 1000, 8000, 750)]
+    [InlineData(2000, 8000, 1000, 750)]
+    [InlineData(2000, 200, 8000, 0)]
+    [InlineData(500, -100, 8000, 0)]
+    public void WarmUp_StaysWithinTheBudgetAndTheMachine(long files, long unusedBudget, long available, long loaded) =>
+        StoreWarmUp.BytesToLoad(files, unusedBudget, available).Should().Be(loaded);
+
+    [Fact]
+    public async Task Start_AfterAReboot_LoadsTheFiles()
+    {
+        await FillAndStopAsync(_member);
+        await CachedTables.EvictAsync(Data);
+
+        _member.Start();
+
+        await _member.UntilLoggedAsync(Loaded);
+        (await CachedTables.CachedShareAsync(Data)).Should().BeGreaterThan(0.9);
+    }
+
+    [Fact]
+    public async Task List_FromTheDisk_HasSeveralReadsInFlight()
+    {
+        await FillAndStopAsync(_member);
+        using var disk = await HangingDisk.CreateAsync();
+        using var member = _member.In(disk.Environment);
+        member.Start();
+        await member.UntilReadyAsync();
+        await member.UntilLoggedAsync(Loaded);
+        await CachedTables.EvictAsync(Data);
+        var ctl = Kvctl.At(member.Endpoint);
+        await ctl.SucceedAsync("get", "", "--from-key", "--limit=10");
+
+        disk.HangStore();
+        var list = ctl.SucceedAsync("get", "", "--from-key", "--limit=100", "--command-timeout=60s");
+
+        await disk.UntilHeldAsync(threads: 4);
+        disk.Release();
+        await list;
+    }
+
+    [Fact]
+    public async Task Flush_AwaitsEachPieceOfATable()
+    {
+        Assert.SkipUnless(File.Exists("/usr/bin/strace"), "strace is not installed");
+        var trace = _folder.Combine("trace");
+        using var traced = _member
+            .RunBy("strace")
+            .Behind("-Df", "--seccomp-bpf", "--trace=sync_file_range", "-o", trace, Checkout.Server);
+
+        await FillAndStopAsync(traced);
+
+        // Each call covers the file from its start, so the shortest one shows the size of a piece.
+        var calls = Regex.Matches(await File.ReadAllTextAsync(trace), @", 0, (\d+), SYNC_FILE_RANGE_WAIT_BEFORE");
+        var lengths = calls.Select(static call => long.Parse(call.Groups[1].Value, CultureInfo.InvariantCulture));
+        lengths.Should().Contain(static length => length <= 1 << 20);
+    }
+
+    [Theory]
+    [InlineData("split")]
+    [InlineData("unified")]
+    public async Task MissingFile_FailsTheCheckAndTheStart_UntilItIsBack(string layout)
+    {
+        using var member = _member.With($"--store-layout={layout}");
+        await FillAndStopAsync(member);
+        var file = CachedTables.FilesIn(Data).MaxBy(static path => new FileInfo(path).Length)!;
+        File.Move(file, _folder.Combine("away"));
+
+        var check = await ChildProcess.RunAsync(Checkout.Server, ["check", .. member.Arguments]);
+        check.ExitCode.Should().Be(1);
+        check.Output.Should().StartWith("error: ").And.Contain(file);
+        var start = await ChildProcess.RunAsync(Checkout.Server, [.. member.Arguments]);
+        start.ExitCode.Should().Be(1);
+        start.Errors.Should().Contain(file);
+
+        File.Move(_folder.Combine("away"), file);
+        check = await ChildProcess.RunAsync(Checkout.Server, ["check", .. member.Arguments]);
+        check.Output.Should().StartWith("ok: ");
+        member.Start();
+        await member.UntilReadyAsync();
+    }
+
+    /// <summary>Writes 6 MB to keys in random order.</summary>
+    private static async Task FillAndStopAsync(ServerProcess member)
+    {
+        member.Start();
+        await member.UntilReadyAsync();
+        await Kvctl
+            .At(member.Endpoint)
+            .SucceedAsync("bench", "put", "--total=600", "--key-space=100000", "--val-size=10000", "--warm-up=0s");
+        await member.TerminateAsync();
+    }
+}
