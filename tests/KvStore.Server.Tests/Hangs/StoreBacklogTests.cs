@@ -43,7 +43,7 @@ public sealed class StoreBacklogTests
 
     /// <summary>Small pieces, one at a time, would leave most of a far disk's throughput unused.</summary>
     [Fact]
-    public async Task Member_MovesTablesInLargePieces_WithoutAwaitingEach()
+    public async Task Member_MovesTablesInLargePieces()
     {
         using var folder = new TestFolder();
         using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"));
@@ -53,8 +53,6 @@ public sealed class StoreBacklogTests
 
         var file = Directory.GetFiles(folder.Path, "OPTIONS-*", SearchOption.AllDirectories)[0];
         var options = File.ReadLines(file).Select(static line => line.Trim());
-        options
-            .Should()
-            .Contain(["strict_bytes_per_sync=false", "bytes_per_sync=1048576", "compaction_readahead_size=2097152"]);
+        options.Should().Contain(["writable_file_max_buffer_size=1048576", "compaction_readahead_size=2097152"]);
     }
 }
