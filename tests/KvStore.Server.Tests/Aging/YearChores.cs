@@ -1,0 +1,87 @@
+using Google.Protobuf;
+using KvStore.Client;
+using KvStore.Primitives;
+using KvStore.Protocol.Etcd;
+using KvStore.Testing;
+
+namespace KvStore.Server.Tests;
+
+/// <summary>What clients and operators do to a cluster in a year.</summary>
+internal sealed class YearChores(AgingCluster cluster)
+{
+    private const int Daily = 365;
+    private const int EveryFiveMinutes = Daily * 24 * 12;
+
+    /// <summary>A megabyte a second, which replaces the long-lived values of every shape many times.</summary>
+    private const long WrittenBytes = 3_600_000_000;
+
+    private int _leases;
+    private int _restarts;
+
+    public Chore[] For(DataShape shape, ShapedWriter writer) =>
+        [
+            new("transactions", (int)(WrittenBytes / shape.TxnBytes), () => writer.WriteAsync(cluster.Client))
+            {
+                BurstSteps = shape.BurstTxns,
+            },
+            new("compactions", EveryFiveMinutes, () => ShapedWriter.CompactAsync(cluster.Client)),
+            new("leases", EveryFiveMinutes, UseLeaseAsync),
+            new("logins with a watch on a new connection", EveryFiveMinutes, ReconnectAsync),
+            new("backups", Daily, BackUpAsync),
+            new("transfers of leadership", Daily, MoveLeaderAsync),
+            new("restarts", Daily / 2, RestartAsync),
+        ];
+
+    public async Task BackUpAsync()
+    {
+        var bytes = 0L;
+        await foreach (var part in cluster.Client.Maintenance.SnapshotAsync())
+            bytes += part.Blob.Length;
+        bytes.Should().BePositive();
+    }
+
+    /// <summary>Every second lease is revoked, and the others expire.</summary>
+    private async Task UseLeaseAsync()
+    {
+        var client = cluster.Client;
+        var lease = await client.Lease.GrantAsync(new LeaseGrantRequest { TTL = 3 });
+        var key = ByteString.CopyFromUtf8($"/leased-{++_leases}/key");
+        await client.Kv.PutAsync(new PutRequest { Key = key, Lease = lease.ID });
+        await client.Lease.KeepAliveOnceAsync(lease.ID);
+        if (_leases % 2 == 0)
+            await client.Lease.RevokeAsync(new LeaseRevokeRequest { ID = lease.ID });
+    }
+
+    /// <summary>The watch begins in the past, like that of a client which has lost its connection.</summary>
+    private async Task ReconnectAsync()
+    {
+        using var timeout = new CancellationTokenSource(Timeouts.Shortest);
+        using var client = cluster.Connect(cluster.Oldest);
+        var put = await client.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("watched") });
+        var options = new WatchOptions { From = new Revision(put.Header.Revision) };
+        try
+        {
+            await using var watch = await client.Watch.StartAsync("watched", options, timeout.Token);
+            await watch.ReadAsync(timeout.Token);
+        }
+        catch (CompactedException)
+        {
+            // A compaction came first, which is a right answer, too.
+        }
+    }
+
+    private async Task MoveLeaderAsync()
+    {
+        var leader = await cluster.Processes.LeaderAsync();
+        using var client = cluster.Connect(leader);
+        var members = (await client.Cluster.ListAsync(new MemberListRequest())).Members.ToList();
+        var next = (members.FindIndex(member => member.Name == leader.Name) + 1) % members.Count;
+        await client.Maintenance.MoveLeaderAsync(new MoveLeaderRequest { TargetID = members[next].ID });
+    }
+
+    private Task RestartAsync()
+    {
+        _restarts++;
+        return cluster.RestartAsync(cluster.Processes.Members[1 + (_restarts % 2)], kills: _restarts % 3 == 0);
+    }
+}
