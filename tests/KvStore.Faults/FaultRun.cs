@@ -19,6 +19,7 @@ internal sealed class FaultRun : IAsyncDisposable
     private readonly RunOptions _options;
     private readonly HistoryFile _history;
     private readonly Network _network = new();
+    private readonly CleaningCount _cleanings = new();
     private readonly RealCluster _cluster;
     private readonly List<RealClient> _clients = [];
     private readonly List<Application> _applications = [];
@@ -44,6 +45,7 @@ internal sealed class FaultRun : IAsyncDisposable
         var end = await _end.Task;
         var judgment = HistoryChecker.Judge(_history.SoFar(), isComplete: end.IsCompletedSuccessfully);
         Console.WriteLine($"faults: {string.Join(", ", _faults.Select(static kind => $"{kind.Value} {kind.Key}"))}");
+        Console.WriteLine($"cleanings of the stores: at least {_cleanings.Total}");
         _applications.ForEach(static application => Console.WriteLine($"answers of {application}"));
         Console.WriteLine(
             $"checked: {string.Join(", ", judgment.Reached.Select(static one => $"{one.Value} {one.Key}"))}"
@@ -53,6 +55,8 @@ internal sealed class FaultRun : IAsyncDisposable
         if (judgment.Contradiction is not null)
             Console.WriteLine(judgment.Describe());
         var missed = Cases.All.Except(judgment.Reached.Keys).ToList();
+        if (_cleanings is { IsExpected: true, Total: 0 })
+            missed.Add("cleaning of a store");
         var hasPassed = end.IsCompletedSuccessfully && judgment.Contradiction is null;
         if (!hasPassed || !_options.IsLong || missed.Count == 0)
             return hasPassed;
@@ -98,6 +102,13 @@ internal sealed class FaultRun : IAsyncDisposable
         await Task.WhenAll(_cluster.Members.Select(ReadAllKeysAsync));
         await _cluster.UntilHealthyAsync();
         await witness.CatchUpAsync();
+        await CountCleaningsAsync();
+    }
+
+    private async Task CountCleaningsAsync()
+    {
+        foreach (var member in _cluster.Members)
+            await _cleanings.ReadAsync(member);
     }
 
     /// <summary>
@@ -159,6 +170,7 @@ internal sealed class FaultRun : IAsyncDisposable
             var kind = chance.Pick(round);
             round.Remove(kind);
             await Waits.PassAsync(chance.Milliseconds(500, 2500));
+            await CountCleaningsAsync();
             await injector.InjectAsync(kind, chance.Fork());
             _faults[kind]++;
             if (clock.Elapsed < nextCheck)

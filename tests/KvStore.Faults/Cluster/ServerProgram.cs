@@ -7,6 +7,8 @@ internal sealed class ServerProgram(int machine, string log, IReadOnlyList<strin
 {
     private ChildProcess? _process;
 
+    public int Starts { get; private set; }
+
     public bool HasEnded => _process is not { HasExited: false };
 
     public string LastLines => string.Join('\n', File.ReadLines(log).TakeLast(5));
@@ -15,6 +17,7 @@ internal sealed class ServerProgram(int machine, string log, IReadOnlyList<strin
     {
         _process?.Dispose();
         _process = Shell.Start(machine, log, command);
+        Starts++;
     }
 
     public bool HasEndedWith(string error) =>
