@@ -130,7 +130,14 @@ public readonly record struct ValuePlace(int Start, int Length);
 /// <summary>
 /// An estimate in bytes: all files of the store, including overwritten and deleted data that is not merged yet.
 /// </summary>
-public readonly record struct StoreSizes(long TotalBytes);
+public readonly record struct StoreSizes(long TotalBytes)
+{
+    /// <summary>Whether the values have files of their own (ADR 0080).</summary>
+    public bool IsSplit { get; init; }
+
+    /// <summary>The part of the files that deleted values take. Only a split store counts it.</summary>
+    public long DeadBytes { get; init; }
+}
 
 /// <summary>The work that a store has yet to do in the background.</summary>
 /// <param name="TablesToFlush">Full memory tables that are not on disk yet.</param>

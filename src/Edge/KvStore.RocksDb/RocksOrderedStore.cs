@@ -73,7 +73,7 @@ public sealed class RocksOrderedStore : IOrderedStore
             throw;
         }
 
-        _cleaner = new ValueCleaner(_split, database.Values, directory, options);
+        _cleaner = new ValueCleaner(_split, database, directory, options);
         _cleaning = new CleaningThread(Clean, options.CleaningPause, _closing.Token);
     }
 
@@ -88,7 +88,8 @@ public sealed class RocksOrderedStore : IOrderedStore
     /// <summary>Called when the store has been disposed.</summary>
     public Action? Closed { get; set; }
 
-    public StoreSizes Sizes => new(_database.Families.Sum(BytesOf));
+    public StoreSizes Sizes =>
+        new(_database.Families.Sum(BytesOf)) { IsSplit = _split is not null, DeadBytes = _cleaner?.DeadBytes ?? 0 };
 
     public StoreBacklog Backlog => BacklogProperties.Read(_database);
 
@@ -258,8 +259,10 @@ public sealed class RocksOrderedStore : IOrderedStore
                 failed?.Message
             )
         );
-        if (failed is not null)
-            ExceptionDispatchInfo.Throw(failed);
+        if (failed is null)
+            return;
+        ReportDamage();
+        ExceptionDispatchInfo.Throw(failed);
     }
 
     public void Checkpoint(string directory)
@@ -296,8 +299,28 @@ public sealed class RocksOrderedStore : IOrderedStore
     /// <inheritdoc cref="ValueCleaner.CleanDue"/>
     internal bool Clean()
     {
-        lock (_merge)
-            return _cleaner?.CleanDue(_closing.Token) ?? false;
+        try
+        {
+            lock (_merge)
+                return _cleaner?.CleanDue(_closing.Token) ?? false;
+        }
+        catch (Exception failure) when (failure is StorageException or OutOfMemoryException)
+        {
+            _options.Cleaned?.Invoke(new StoreCleaning(CleaningResult.Failed, failure.Message));
+            ReportDamage();
+            return false;
+        }
+    }
+
+    /// <summary>
+    /// After a rewrite has met a damaged or unreadable file, RocksDB refuses all writes. The member must not look
+    /// healthy until its next write.
+    /// </summary>
+    private void ReportDamage()
+    {
+        // RocksDB recovers from a full disk by itself.
+        if (_database.StoppedBy is { Failure: not StorageFailure.NoSpace } damage)
+            _options.ReadFailed?.Invoke(damage);
     }
 
     private void CopyRecords(string directory)
@@ -309,9 +332,14 @@ public sealed class RocksOrderedStore : IOrderedStore
 
     private void MergeFiles()
     {
+        // A merge begins with a flush, and RocksDB refuses all writes after a failed flush.
+        RequireInodes(bytes: 0, "merge");
         _cleaner?.CleanAll(_closing.Token);
         // The old files stay until the new ones are written.
-        RequireSpace(BytesOf(_database.Tables), "merge");
+        var tablesBytes = BytesOf(_database.Tables);
+        if (_options.FreeBytes(_directory) < tablesBytes + _options.LogReserveBytes)
+            _cleaner?.AwaitFreedSpace(_closing.Token);
+        RequireSpace(tablesBytes, "merge");
         _database.Tables.Merge(first: [], last: []);
     }
 
@@ -333,6 +361,18 @@ public sealed class RocksOrderedStore : IOrderedStore
             throw new StorageException(
                 StorageFailure.NoSpace,
                 $"not enough disk space to {verb} the store: it needs {needed} bytes, {free} are free"
+            );
+        RequireInodes(bytes, verb);
+    }
+
+    private void RequireInodes(long bytes, string verb)
+    {
+        var needed = _options.InodesToWrite(bytes);
+        var free = _options.FreeInodes(_directory);
+        if (free < needed)
+            throw new StorageException(
+                StorageFailure.NoSpace,
+                $"not enough inodes to {verb} the store: it needs {needed}, {free} are free"
             );
     }
 

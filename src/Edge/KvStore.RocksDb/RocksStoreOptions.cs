@@ -125,6 +125,9 @@ public sealed record RocksStoreOptions
     /// <summary>Called after each requested merge, even if it failed. Runs on the merging thread.</summary>
     public Action<StoreMerge>? Merged { get; init; }
 
+    /// <summary>Called after each attempt to rewrite files of values. Runs on the cleaning or merging thread.</summary>
+    public Action<StoreCleaning>? Cleaned { get; init; }
+
     /// <summary>
     /// Disk space that a merge leaves for the member's growing log: two segments filled between two flushes, and one
     /// started. The manual contains this number.
@@ -137,6 +140,19 @@ public sealed record RocksStoreOptions
     /// <summary>Tests replace this function to simulate a full disk.</summary>
     public Func<string, long> FreeBytes { get; init; } =
         static directory => new OsFileSystem().SpaceOf(directory).FreeBytes;
+
+    /// <summary>Tests replace this function to simulate a disk that can hold no more files.</summary>
+    public Func<string, long> FreeInodes { get; init; } =
+        static directory =>
+            new OsFileSystem().SpaceOf(directory) is { TotalInodes: > 0 } disk ? disk.FreeInodes : long.MaxValue;
+
+    /// <summary>The free inodes that writing table files of this total size requires.</summary>
+    public long InodesToWrite(long bytes)
+    {
+        // Flushes, the log and the member's small files need some inodes meanwhile.
+        const int Reserve = 16;
+        return Reserve + (bytes / TableSizes.For(bytes, this).TableFileBytes);
+    }
 
     /// <summary>The disk space for a copy of a store. While the copy merges tables, one level exists twice.</summary>
     public long BytesToCopy(long storeBytes) => storeBytes + Math.Min(storeBytes, LevelBaseBytes);

@@ -22,7 +22,7 @@ public sealed class CleaningRulesTests
         for (var flush = 0; flush < FlushesInAMonth; flush++)
         {
             files.Add(FileOf(prng.Chance(1, 100) ? 300 * burstFactor : 300));
-            foreach (var run in rules.Due([.. files]))
+            foreach (var run in rules.Due([.. files], tablesBytes: 0))
                 rewritten += Rewrite(files, run);
             filesMost = Math.Max(filesMost, files.Count);
         }
@@ -30,6 +30,20 @@ public sealed class CleaningRulesTests
         TestContext.Current.TestOutputHelper!.WriteLine($"{files.Count} files, at most {filesMost}");
         filesMost.Should().BeLessThan(100);
         rewritten.Should().BeLessThan(6 * files.Sum(static file => file.Bytes));
+    }
+
+    [Theory]
+    [InlineData(3, 0)]
+    [InlineData(4, 4)]
+    [InlineData(15, 15)]
+    public void SmallFiles_BetweenLargeOnes_AreJoinedFromFourOn(int count, int joined)
+    {
+        var rules = new CleaningRules(FileBytes, RunBytesMax: 64 << 20, MarkWordsMax: 1000);
+        var small = Enumerable.Range(0, count).Select(static _ => FileOf(300));
+
+        var runs = rules.Due([FileOf(FileBytes), .. small, FileOf(FileBytes)], tablesBytes: 0);
+
+        runs.Sum(static run => run.Length).Should().Be(joined);
     }
 
     private static long Rewrite(List<ValueFile> files, ValueFile[] run)
@@ -42,6 +56,5 @@ public sealed class CleaningRulesTests
         return bytes;
     }
 
-    private static ValueFile FileOf(long bytes) =>
-        new(new TableFile("", bytes, FirstKey: [1], LastKey: [1]), DeadBytes: 0, MarkWords: 0);
+    private static ValueFile FileOf(long bytes) => new(new TableFile("", bytes, FirstKey: [1], LastKey: [1]));
 }

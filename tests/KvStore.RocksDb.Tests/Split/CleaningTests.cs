@@ -17,9 +17,12 @@ public sealed class CleaningTests : IDisposable
 
     private readonly ScratchDirectory _scratch = new();
     private readonly string _directory;
+    private readonly List<CleaningResult> _results = [];
     private int _next;
 
     public CleaningTests() => _directory = _scratch.NewPath();
+
+    private RocksStoreOptions Reporting => _byHand with { Cleaned = cleaning => _results.Add(cleaning.Result) };
 
     public void Dispose() => _scratch.Dispose();
 
@@ -66,7 +69,45 @@ public sealed class CleaningTests : IDisposable
         store.Clean().Should().BeFalse();
     }
 
-    /// <summary>The store is reopened, because RocksDB then no longer knows how many rows each file has.</summary>
+    /// <summary>Each block of the file has one value of each size, and ends with the small one.</summary>
+    [Theory]
+    [InlineData(0, 700_000)]
+    [InlineData(1, 130_000)]
+    public void DeadValues_InTheBlocksOfLiveOnes_AreCounted_AlsoAfterACrash(int deadParity, long deadBytes)
+    {
+        using var store = RocksOrderedStore.Open(_directory, _byHand);
+        FlushFile(store, values: 200, static revision => revision % 2 == 0 ? 7000 : 1300);
+        FlushFiles(store, 2);
+        Delete(store, revision => revision < 100 && revision % 2 == deadParity);
+        store.Clean();
+        Delete(store, revision => revision < 200 && revision % 2 == deadParity);
+        store.Flush();
+        using var restarted = OpenCrashImage();
+
+        store.Clean();
+        restarted.Clean();
+
+        store.Sizes.DeadBytes.Should().BeCloseTo(deadBytes, 10_000);
+        restarted.Sizes.DeadBytes.Should().Be(store.Sizes.DeadBytes);
+        store.Merge();
+        store.Sizes.DeadBytes.Should().Be(0);
+    }
+
+    [Fact]
+    public void Files_FromBeforeTheStart_AreCountedInSteps()
+    {
+        using var store = RocksOrderedStore.Open(_directory, _byHand);
+        FlushFiles(store, 2);
+        Delete(store, static revision => revision % 10 == 0);
+        store.Flush();
+        using var restarted = OpenCrashImage();
+
+        restarted.Clean().Should().BeTrue();
+        restarted.Sizes.DeadBytes.Should().BeCloseTo(10 * ValueBytes, ValueBytes);
+        restarted.Clean().Should().BeFalse();
+        restarted.Sizes.DeadBytes.Should().BeCloseTo(20 * ValueBytes, ValueBytes);
+    }
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
@@ -114,7 +155,7 @@ public sealed class CleaningTests : IDisposable
     [Fact]
     public void Cleaning_OnANearlyFullDisk_DoesWhatFits_AndTheRestLater()
     {
-        var free = 200L * ValueBytes;
+        var free = 90L * ValueBytes;
         using var store = RocksOrderedStore.Open(_directory, _byHand with { FreeBytes = _ => free });
         FlushFiles(store, 2);
         Delete(store, static revision => revision < 150);
@@ -123,9 +164,147 @@ public sealed class CleaningTests : IDisposable
         store.Sizes.TotalBytes.Should().BeInRange(100 * ValueBytes, 105 * ValueBytes);
         store.Clean().Should().BeFalse();
 
-        free = _byHand.LogReserveBytes;
+        free = 110L * ValueBytes;
         store.Clean();
         store.Sizes.TotalBytes.Should().BeInRange(50 * ValueBytes, 55 * ValueBytes);
+    }
+
+    [Theory]
+    [InlineData(40, CleaningResult.Postponed)]
+    [InlineData(60, CleaningResult.Done)]
+    public void Cleaning_OfFilesThatACopyKeeps_LeavesTheReserveOfTheLog(int spareValues, CleaningResult result)
+    {
+        var free = _byHand.LogReserveBytes + (spareValues * ValueBytes);
+        using var store = RocksOrderedStore.Open(_directory, Reporting with { FreeBytes = _ => free });
+        FlushFiles(store, 1);
+        var copy = _scratch.NewPath();
+        store.Checkpoint(copy);
+        Delete(store, static revision => revision < 50);
+
+        store.Clean();
+        _results.Should().Equal(result);
+
+        Directory.Delete(copy, recursive: true);
+        store.Clean();
+        store.Marks.WordCount.Should().Be(0);
+    }
+
+    [Fact]
+    public void Cleaning_OfFilesThatAScanKeeps_BorrowsOnlyOnce()
+    {
+        using var store = RocksOrderedStore.Open(_directory, Reporting with { FreeBytes = static _ => 10_000_000 });
+        FlushFiles(store, 3);
+        Delete(store, static revision => revision % 10 != 0);
+        using var scan = store.Scan("R"u8, "S"u8);
+
+        store.Clean();
+        store.Clean();
+
+        _results.Should().Equal(CleaningResult.Done, CleaningResult.Postponed);
+    }
+
+    [Fact]
+    public void Cleaning_WhoseSpaceHasNotComeBack_StopsBorrowing()
+    {
+        long FreeBytes(string directory) => (60 - (10 * _results.Count)) * ValueBytes;
+        using var store = RocksOrderedStore.Open(_directory, Reporting with { FreeBytes = FreeBytes });
+        FlushFiles(store, 3);
+        Delete(store, static revision => revision % 10 != 0);
+
+        store.Clean();
+
+        _results.Should().Equal(CleaningResult.Done);
+    }
+
+    [Fact]
+    public void Cleaning_WhereOnlyTheDeadValuesCompress_NeedsRoomForTheLiveOnes()
+    {
+        using var store = RocksOrderedStore.Open(
+            _directory,
+            Reporting with
+            {
+                FreeBytes = static _ => 50 * ValueBytes,
+            }
+        );
+        var zeros = new StoreBatch();
+        zeros.Put(Key(_next++), new byte[1000 * ValueBytes]);
+        store.Write(zeros);
+        FlushFiles(store, 1);
+        Delete(store, static revision => revision == 0);
+
+        store.Clean();
+
+        _results.Should().Equal(CleaningResult.Postponed);
+    }
+
+    [Fact]
+    public void CleaningAndMerge_WithoutFreeInodes_WriteNoFile()
+    {
+        var inodes = 3L;
+        using var store = RocksOrderedStore.Open(_directory, Reporting with { FreeInodes = _ => inodes });
+        FlushFiles(store, 1);
+        Delete(store, static revision => revision < 50);
+        var before = Directory.GetFiles(_directory, "*.sst");
+
+        store.Clean();
+        Invoking(store.Merge).Should().Throw<StorageException>().WithMessage("not enough inodes*");
+
+        Directory.GetFiles(_directory, "*.sst").Should().BeEquivalentTo(before);
+        inodes = 100;
+        store.Clean();
+        _results.Should().Equal(CleaningResult.Postponed, CleaningResult.Done);
+    }
+
+    /// <summary>A file that was counted before its damage is next read by RocksDB's rewrite.</summary>
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Cleaning_ThatMeetsDamage_FailsAndReportsTheDamage(bool wasCounted)
+    {
+        StorageFailure? reported = null;
+        using var store = RocksOrderedStore.Open(
+            _directory,
+            Reporting with
+            {
+                ReadFailed = failed => reported = failed.Failure,
+            }
+        );
+        FlushFiles(store, 1);
+        Delete(store, static revision => revision == 0);
+        if (wasCounted)
+            store.Clean();
+        var path = Path.Combine(_directory, ValueFiles()[0]);
+        using (var file = File.OpenHandle(path, FileMode.Open, FileAccess.Write, FileShare.ReadWrite))
+            RandomAccess.Write(file, "damage"u8, fileOffset: 70 * ValueBytes);
+        Delete(store, static revision => revision < 50);
+
+        store.Clean();
+
+        _results.Should().Equal(CleaningResult.Failed);
+        reported.Should().Be(StorageFailure.Corrupt);
+    }
+
+    /// <summary>The emptier file is tried first, but it fits only after the smaller file has been rewritten.</summary>
+    [Fact]
+    public void Merge_RetriesTheFilesThatDidNotFit()
+    {
+        long FreeBytes(string directory) => (_results.Count == 0 ? 60 : 110) * ValueBytes;
+        using var store = RocksOrderedStore.Open(
+            _directory,
+            Reporting with
+            {
+                FreeBytes = FreeBytes,
+                LogReserveBytes = 0,
+            }
+        );
+        FlushFile(store, values: 300);
+        FlushFile(store, values: 100);
+        Delete(store, static revision => revision is < 200 or >= 350);
+
+        store.Merge();
+
+        store.Marks.WordCount.Should().Be(0);
+        Count(store).Should().Be(150);
     }
 
     [Fact]
@@ -156,7 +335,8 @@ public sealed class CleaningTests : IDisposable
 
         var words = revisions.Select(MarkWord.Of).ToList();
 
-        words.SelectMany(static word => word.Revisions()).Should().Equal(revisions);
+        words.Should().OnlyHaveUniqueItems();
+        words.Zip(revisions, static (word, revision) => word.Within(revision, revision)).Should().Equal(words);
         words.DistinctBy(static word => word.Group).Should().HaveCountLessThan(Values / 7);
     }
 

@@ -50,7 +50,9 @@ internal sealed partial class AgeMeasures(AgingCluster cluster, Func<Task> backU
 
     private static string KindOf(string fileName) => Numbers().Replace(fileName, "N");
 
-    /// <summary>Some kinds of files grow to a limit and then start anew, which may take longer than the early rounds.</summary>
+    /// <summary>
+    /// Some kinds of files grow to a limit and then start anew, which may take longer than the early rounds.
+    /// </summary>
     private static (int Files, double Mebibytes) SlackOf(string kind) =>
         kind switch
         {

@@ -6,7 +6,9 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Real members with a user, which flush very often. The first member is never restarted by the year.</summary>
+/// <summary>
+/// Real members with a user, which flush very often. The first member is never restarted by the year.
+/// </summary>
 internal sealed class AgingCluster : IDisposable
 {
     /// <summary>The promise of docs/concepts/performance.md.</summary>
@@ -116,7 +118,9 @@ internal sealed class AgingCluster : IDisposable
             await RetryAsync(() => Client.Kv.PutAsync("flushed", ""));
     }
 
-    /// <summary>The size of the member's table files divided by that of its data, once the cleaner has had time.</summary>
+    /// <summary>
+    /// The size of the member's table files divided by that of its data, once the cleaner has had time.
+    /// </summary>
     public async Task<double> FilesPerDataAsync(ServerProcess member)
     {
         var ratio = 0.0;

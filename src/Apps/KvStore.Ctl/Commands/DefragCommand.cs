@@ -84,7 +84,14 @@ internal static class OfflineDefragCommand
         {
             var (before, after) = await DataDirectory.WithAsync(call, (files, stores, options) =>
                 call.Progress.While(
-                    () => StoppedMember.Rewrite(files, stores, options, bytes => Volatile.Write(ref copied, bytes)),
+                    () =>
+                        StoppedMember.Rewrite(
+                            files,
+                            stores,
+                            options,
+                            bytes => Volatile.Write(ref copied, bytes),
+                            store => DefragSpace.Require(files.SpaceOf(options.StoreDirectory), store)
+                        ),
                     () => $"{GoNumbers.Size((ulong)Volatile.Read(ref copied))} copied"
                 )
             );

@@ -76,11 +76,11 @@ internal sealed class LayoutConversion(ServerParts parts, NodeOptions node)
         );
     }
 
-    private void BeforeCopy(StoreSizes store)
+    private void BeforeCopy(IOrderedStore store)
     {
-        if (LackOfRoom(parts.Files, node, store.TotalBytes) is { } lack)
+        if (LackOfRoom(parts.Files, node, store.Sizes.TotalBytes) is { } lack)
             throw new StartException(lack);
-        parts.Logger.Info(Doing, ("files-bytes", store.TotalBytes));
+        parts.Logger.Info(Doing, ("files-bytes", store.Sizes.TotalBytes));
     }
 
     private void OnCopied(long bytes, CancellationToken stop)

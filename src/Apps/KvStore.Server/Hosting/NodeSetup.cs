@@ -24,6 +24,7 @@ internal static class NodeSetup
             waitsForDisk: !options.UnsafeNoSync,
             metrics.OnFileWritten
         );
+        var cleaningLog = new CleaningLog(logger);
         var platform = new NodePlatform
         {
             Files = new PinnedFileSystem(measuredFiles, parts.Pins),
@@ -33,6 +34,11 @@ internal static class NodeSetup
                     Written = metrics.OnStoreWritten,
                     Flushed = metrics.OnStoreFlushed,
                     Merged = merge => LogMerge(logger, merge),
+                    Cleaned = cleaning =>
+                    {
+                        metrics.Cleanings.Add(cleaning.Result);
+                        cleaningLog.OnCleaning(cleaning);
+                    },
                 }
             )
             {

@@ -55,6 +55,8 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
     /// <summary>Called after each sync that took longer than <see cref="_slowSync"/>.</summary>
     public Action<TimeSpan>? OnSlowSync { get; set; }
 
+    public CleaningCounts Cleanings { get; } = new();
+
     public PeerMetrics Peers { get; } = new();
 
     /// <summary>The source of the metrics from trace events. Set before the node starts.</summary>
@@ -140,6 +142,7 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
         Trace?.WriteTo(text);
         Certificates?.WriteTo(text);
         _disks.WriteTo(text);
+        Cleanings.WriteTo(text);
         (Audit?.Counts ?? default).WriteTo(text);
         MemberArchive.WriteMetrics(text, Archive);
         Peers.WriteTo(text, status, Network?.Counters ?? []);

@@ -33,7 +33,7 @@ public static class StoppedMember
     /// Copies the current data to a new store, without overwritten and deleted data. The new store replaces the
     /// member's store in one step (C10), and the old one is removed. Needs disk space for both. After a crash, one of
     /// the two is complete. <paramref name="onCopied"/> gets the bytes that were copied so far.
-    /// <paramref name="beforeCopy"/> gets the size of the store, once the copies of earlier attempts are removed.
+    /// <paramref name="beforeCopy"/> gets the store, once the copies of earlier attempts are removed.
     /// Both may throw, which leaves the store unchanged.
     /// </summary>
     /// <returns>The sizes before and after.</returns>
@@ -43,7 +43,7 @@ public static class StoppedMember
         IOrderedStoreProvider stores,
         NodeOptions options,
         Action<long>? onCopied = null,
-        Action<StoreSizes>? beforeCopy = null
+        Action<IOrderedStore>? beforeCopy = null
     )
     {
         using var held = Hold(files, options);
@@ -57,7 +57,7 @@ public static class StoppedMember
             catalog = StoreCatalog.Open(files, stores, options.StoreDirectory);
             catalog.RemoveLeftBehind();
             before = store.Sizes;
-            beforeCopy?.Invoke(before);
+            beforeCopy?.Invoke(store);
             (path, after) = Copy(catalog, store, onCopied);
         }
 

@@ -24,6 +24,8 @@ internal sealed class StoreFileMetrics(IKvNode node)
     {
         var (sizes, backlog) = _read.Last!;
         text.Only("kvstore_store_files_size_in_bytes", sizes.TotalBytes);
+        text.Only("kvstore_store_dead_bytes", sizes.DeadBytes);
+        text.Only("kvstore_store_layout", 1, PrometheusText.Label("layout", sizes.IsSplit ? "split" : "unified"));
         text.Family("kvstore_store_waiting_tables");
         text.Sample("kvstore_store_waiting_tables", "work=\"flush\"", backlog.TablesToFlush);
         text.Sample("kvstore_store_waiting_tables", "work=\"merge\"", backlog.TablesToMerge);

@@ -160,31 +160,6 @@ internal sealed unsafe class ColumnFamily(DatabaseHandle database, nint pointer,
         return files;
     }
 
-    /// <summary>The size on disk of the block that ends with this key, or zero. Reads only indexes.</summary>
-    public long BytesChargedTo(ReadOnlySpan<byte> key)
-    {
-        // The range ends at the key's successor: the same bytes, and a zero.
-        var bytes = stackalloc byte[key.Length + 1];
-        key.CopyTo(new Span<byte>(bytes, key.Length));
-        bytes[key.Length] = 0;
-        var startLength = (nuint)key.Length;
-        var limitLength = startLength + 1;
-        nint error = 0;
-        RocksDbNative.rocksdb_approximate_sizes_cf(
-            database,
-            pointer,
-            num_ranges: 1,
-            &bytes,
-            &startLength,
-            &bytes,
-            &limitLength,
-            out var size,
-            ref error
-        );
-        ErrorString.ThrowIfSet(error);
-        return (long)size;
-    }
-
     public void SetOptions(params (string Name, string Value)[] options)
     {
         nint error = 0;

@@ -37,6 +37,11 @@ internal sealed unsafe class DatabaseHandle : RocksHandle
     // RocksDB keeps the figures of the whole database in its default family.
     public long BackgroundErrors => _all[0].Property("rocksdb.background-errors\0"u8);
 
+    /// <summary>
+    /// The error of a merge after which RocksDB refuses writes. <see cref="DescribeBackgroundError"/> finds it.
+    /// </summary>
+    public StorageException? StoppedBy { get; private set; }
+
     public string Statistics => _all[0].TextProperty("rocksdb.dbstats\0"u8);
 
     public static DatabaseHandle Open(OpenOptions options, string directory, bool isReadOnly)
@@ -119,6 +124,7 @@ internal sealed unsafe class DatabaseHandle : RocksHandle
         }
         catch (StorageException failed)
         {
+            StoppedBy = failed;
             return failed.Message;
         }
     }

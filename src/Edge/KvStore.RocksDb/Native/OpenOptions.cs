@@ -53,7 +53,7 @@ internal sealed class OpenOptions : IDisposable
 
     /// <summary>
     /// Files of values do not overlap, so they need no Bloom filter. A pinned index would stay pinned after its file
-    /// has left level 0. The index has whole keys for <see cref="ColumnFamily.BytesChargedTo"/>.
+    /// has left level 0. The index has whole keys, from which the first split release estimates dead bytes.
     /// </summary>
     private const string ValueBlocks =
         "block_based_table_factory={filter_policy=nullptr;pin_l0_filter_and_index_blocks_in_cache=false;index_shortening=kNoShortening}";

@@ -97,19 +97,6 @@ internal static unsafe partial class RocksDbNative
     internal static partial ulong rocksdb_get_latest_sequence_number(DatabaseHandle db);
 
     [LibraryImport(Library)]
-    internal static partial void rocksdb_approximate_sizes_cf(
-        DatabaseHandle db,
-        nint column_family,
-        int num_ranges,
-        byte** range_start_key,
-        nuint* range_start_key_len,
-        byte** range_limit_key,
-        nuint* range_limit_key_len,
-        out ulong sizes,
-        ref nint errptr
-    );
-
-    [LibraryImport(Library)]
     internal static partial int rocksdb_property_int_cf(
         DatabaseHandle db,
         nint column_family,

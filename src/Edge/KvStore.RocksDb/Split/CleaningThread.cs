@@ -1,18 +1,16 @@
-using KvStore.Platform;
-
 namespace KvStore.RocksDb;
 
 /// <summary>
 /// Cleans a store in the background, a pause after it was woken. The thread begins at the first call of
 /// <see cref="Wake"/>, so a store that is only read has none. Any thread.
 /// </summary>
-/// <param name="clean">Returns true if it did some work, after which more may be due.</param>
+/// <param name="clean">Returns true if more work may be due. It reports its own failures.</param>
 /// <param name="pause">See <see cref="RocksStoreOptions.CleaningPause"/>.</param>
 /// <param name="closing">Ends the thread.</param>
 internal sealed class CleaningThread(Func<bool> clean, TimeSpan pause, CancellationToken closing) : IDisposable
 {
     /// <summary>Work that failed, or found no room on the disk, is tried again after this many pauses.</summary>
-    private const int PausesPerRetry = 60;
+    private const int PausesPerRetry = 10;
 
     private readonly ManualResetEventSlim _due = new();
     private readonly Lock _lock = new();
@@ -70,11 +68,6 @@ internal sealed class CleaningThread(Func<bool> clean, TimeSpan pause, Cancellat
             catch (OperationCanceledException)
             {
                 return;
-            }
-            catch (Exception failure) when (failure is StorageException or OutOfMemoryException)
-            {
-                // The next round tries again. Damage is not hidden: a failed scan has been reported, and after a failed
-                // rewrite RocksDB refuses the member's writes.
             }
         }
     }

@@ -1,5 +1,3 @@
-using System.Numerics;
-
 namespace KvStore.RocksDb;
 
 /// <summary>The deletion marks of a group of 64 revisions, with one bit for each revision.</summary>
@@ -34,14 +32,6 @@ internal readonly record struct MarkWord(UInt128 Group, ulong Bits)
         return (Of(withoutSub).Group, last | ((2 * FewSubs) - 1));
     }
 
-    public IEnumerable<UInt128> Revisions()
-    {
-        for (var rest = Bits; rest != 0; rest &= rest - 1)
-            yield return RevisionAt(BitOperations.TrailingZeroCount(rest));
-    }
-
-    public MarkWord Without(ulong bits) => new(Group, Bits & ~bits);
-
     /// <summary>Keeps only the marks of the revisions in [first, last].</summary>
     public MarkWord Within(UInt128 first, UInt128 last)
     {
@@ -50,7 +40,7 @@ internal readonly record struct MarkWord(UInt128 Group, ulong Bits)
             outside |= 1UL << bit;
         for (var bit = LastBit; bit >= 0 && RevisionAt(bit) > last; bit--)
             outside |= 1UL << bit;
-        return Without(outside);
+        return new MarkWord(Group, Bits & ~outside);
     }
 
     private UInt128 RevisionAt(int bit)

@@ -169,6 +169,16 @@ internal sealed class SplitFamilies : IDisposable
         }
     }
 
+    /// <summary>Scans the values in [first, last], including the dead values that are still stored.</summary>
+    public RocksScan ScanStoredValues(UInt128 first, UInt128 last)
+    {
+        Span<byte> from = stackalloc byte[RevisionKey.Bytes];
+        RevisionKey.Write(first, from);
+        var afterLast = new byte[RevisionKey.Bytes + 1];
+        RevisionKey.Write(last, afterLast);
+        return ScanFamily(_database.Values, from, afterLast);
+    }
+
     /// <summary>Ends the permission that <see cref="FlushMarks"/> gave, which frees the memory of old marks.</summary>
     public void KeepAllValues() => _removable = DeletionMarks.None;
 
@@ -239,11 +249,7 @@ internal sealed class SplitFamilies : IDisposable
 
     private void ExcludeStoredValues(Dictionary<UInt128, ulong> bitsByGroup, UInt128 first, UInt128 last)
     {
-        Span<byte> from = stackalloc byte[RevisionKey.Bytes];
-        RevisionKey.Write(first, from);
-        var afterLast = new byte[RevisionKey.Bytes + 1];
-        RevisionKey.Write(last, afterLast);
-        using var scan = ScanFamily(_database.Values, from, afterLast);
+        using var scan = ScanStoredValues(first, last);
         while (scan.MoveNext())
         {
             if (!RevisionKey.TryRead(scan.Key, out var revision))

@@ -8,78 +8,119 @@ namespace KvStore.RocksDb;
 /// </summary>
 internal sealed class ValueCleaner(
     SplitFamilies families,
-    ColumnFamily values,
+    DatabaseHandle database,
     string directory,
     RocksStoreOptions options
 )
 {
-    /// <summary>On a nearly full disk, one rewrite may take the free space divided by this.</summary>
-    private const int FreeBytesPerRoomByte = 32;
+    private const string NoRoom = "not enough disk space to rewrite a file of the store, or too few free inodes";
 
-    private readonly ValueFiles _files = new(values);
+    /// <summary>The time within which the space of removed files usually comes back.</summary>
+    private static readonly TimeSpan _releaseTime = TimeSpan.FromSeconds(1);
+
+    private readonly ValueFiles _files = new(families, database.Values);
+    private long _deadBytes;
+    private bool _hasRemovedFiles;
+
+    /// <summary>The disk space of the dead values, as last counted. Any thread.</summary>
+    public long DeadBytes => Volatile.Read(ref _deadBytes);
 
     /// <summary>
-    /// The live bytes that one rewrite may have. It spares the log's reserve, because the old files stay while a copy
-    /// of the store uses them. It takes only half of the rest, because live bytes are an estimate.
+    /// How much of the old files one pass reads after a start: a quarter of what a small cloud volume delivers during
+    /// the pause between two passes, and less in a small memory budget.
     /// </summary>
-    private long RoomBytes
-    {
-        get
-        {
-            var free = options.FreeBytes(directory);
-            return Math.Max((free - options.LogReserveBytes) / 2, free / FreeBytesPerRoomByte);
-        }
-    }
+    private long OldBytesPerPass => options.TableFileBytes / 2;
 
-    /// <summary>Rewrites the files that are due and fit on the disk. Returns true if there were any.</summary>
+    /// <summary>
+    /// Rewrites the files that are due and fit on the disk. Returns true if another pass should follow.
+    /// </summary>
     public bool CleanDue(CancellationToken closing)
     {
-        var files = _files.Measure(families.Marks, closing);
+        var files = _files.Measure(OldBytesPerPass, closing);
+        PublishDeadBytes(files);
         RemoveMarksBetween(files);
-        var runs = RulesFor(files).Due(files);
-        if (!runs.Any(Fits))
-            return false;
-        families.FlushMarks();
-        Rewrite(runs, closing);
-        return true;
+        var room = new CleaningRoom(database.Values, directory, options);
+        var tablesBytes = database.Tables.Property("rocksdb.live-sst-files-size\0"u8);
+        var runs = RulesFor(files, room).Due(files, tablesBytes);
+        if (runs.Any(room.Fits))
+        {
+            families.FlushMarks();
+            Rewrite(runs, room, closing);
+            return true;
+        }
+
+        if (runs.Count > 0)
+            options.Cleaned?.Invoke(new StoreCleaning(CleaningResult.Postponed, NoRoom));
+        return files.Any(static file => file.IsUncounted);
     }
 
     /// <summary>Removes every value that was deleted before this call.</summary>
     public void CleanAll(CancellationToken closing)
     {
         families.FlushMarks();
-        var files = _files.Measure(families.Marks, closing);
+        var files = _files.List();
         RemoveMarksBetween(files);
-        if (Rewrite(RulesFor(files).All(files), closing) > 0)
-            throw new StorageException(StorageFailure.NoSpace, "not enough disk space to rewrite a file of the store");
+        var room = new CleaningRoom(database.Values, directory, options);
+        var left = Rewrite(RulesFor(files, room).All(files), room, closing);
+        while (left.Count > 0)
+        {
+            // The files that were left out may fit once they are counted, or in the space that the others have freed.
+            var names = left.SelectMany(static run => run).Select(static file => file.Table.Name).ToHashSet();
+            files = _files.Measure(oldBytesMax: long.MaxValue, closing);
+            AwaitFreedSpace(closing);
+            room = new CleaningRoom(database.Values, directory, options);
+            var runs = RulesFor(files, room).Runs(files, file => names.Contains(file.Table.Name));
+            families.FlushMarks();
+            left = Rewrite(runs, room, closing);
+            if (left.Count > 0 && left.Count == runs.Count)
+                throw new StorageException(StorageFailure.NoSpace, NoRoom);
+        }
     }
 
-    private CleaningRules RulesFor(ValueFile[] files)
+    /// <summary>Gives the disk time to free the files that were removed since the last call.</summary>
+    public void AwaitFreedSpace(CancellationToken closing)
+    {
+        if (_hasRemovedFiles)
+            closing.WaitHandle.WaitOne(_releaseTime);
+        _hasRemovedFiles = false;
+        closing.ThrowIfCancellationRequested();
+    }
+
+    private CleaningRules RulesFor(ValueFile[] files, CleaningRoom room)
     {
         var sizes = TableSizes.For(files.Sum(static file => file.Bytes), options);
-        // RocksDB's own merges wait for a run, so a run must be short.
-        var runBytesMax = Math.Min(options.TableFileBytes, RoomBytes);
-        return new CleaningRules(sizes.TableFileBytes, runBytesMax, options.MarkWordsMax);
+        return new CleaningRules(sizes.TableFileBytes, room.RunBytesMax, options.MarkWordsMax);
     }
 
-    private bool Fits(ValueFile[] run) => run.Sum(static file => file.LiveBytes) <= RoomBytes;
-
-    /// <summary>Returns the number of runs that were left out, because they did not fit on the disk.</summary>
-    private int Rewrite(List<ValueFile[]> runs, CancellationToken closing)
+    /// <summary>Returns the runs that were left out, because they did not fit on the disk.</summary>
+    private List<ValueFile[]> Rewrite(List<ValueFile[]> runs, CleaningRoom room, CancellationToken closing)
     {
-        var left = runs.Count;
-        foreach (var run in runs.Where(Fits))
+        var left = new List<ValueFile[]>();
+        foreach (var run in runs)
         {
-            var highest = run.MaxBy(static file => file.Last)!;
-            values.Merge(run[0].Table.FirstKey, highest.Table.LastKey);
-            closing.ThrowIfCancellationRequested();
-            families.RemoveNeedlessMarks(run[0].First, highest.Last);
-            left--;
+            if (room.Fits(run))
+                Rewrite(run, closing);
+            else
+                left.Add(run);
         }
 
         families.KeepAllValues();
+        PublishDeadBytes(_files.List());
         return left;
     }
+
+    private void Rewrite(ValueFile[] run, CancellationToken closing)
+    {
+        var highest = run.MaxBy(static file => file.Last)!;
+        database.Values.Merge(run[0].Table.FirstKey, highest.Table.LastKey);
+        closing.ThrowIfCancellationRequested();
+        _hasRemovedFiles = true;
+        families.RemoveNeedlessMarks(run[0].First, highest.Last);
+        options.Cleaned?.Invoke(new StoreCleaning(CleaningResult.Done, Problem: null));
+    }
+
+    private void PublishDeadBytes(ValueFile[] files) =>
+        Volatile.Write(ref _deadBytes, files.Sum(static file => file.DeadBytes));
 
     /// <summary>
     /// A crash after a rewrite can leave marks that belong to no file any more. Marks after the last file stay, because

@@ -1,64 +1,106 @@
+using System.Numerics;
+
 namespace KvStore.RocksDb;
 
-/// <summary>Estimates how much of each file of values is dead, without reading values. One thread at a time.</summary>
-/// <remarks>
-/// A file's index charges each compressed block to the block's last key. A large value always ends its block, and a
-/// small one does so with a chance that matches its size. So the sum over the dead keys follows their bytes, which
-/// their number would not do. At worst, a live value hides the dead ones in its own block.
-/// </remarks>
-internal sealed class ValueFiles(ColumnFamily values)
+/// <summary>
+/// Counts the dead bytes in each file of values. When a file has its first deletion mark, it is read once for its
+/// <see cref="ValueSizes"/>. Nothing of this is stored, so the count is also right after a crash, and for the files of
+/// other releases. One thread at a time.
+/// </summary>
+internal sealed class ValueFiles(SplitFamilies families, ColumnFamily values)
 {
+    /// <summary>The files that existed when the store was opened. They may be gigabytes, and in no cache.</summary>
+    private readonly HashSet<string> _old = [.. values.Files().Select(static table => table.Name)];
+
     private Dictionary<string, ValueFile> _measured = [];
     private DeletionMarks _measuredMarks = DeletionMarks.None;
 
     /// <summary>The files in the order of their first revisions.</summary>
-    public ValueFile[] Measure(DeletionMarks marks, CancellationToken closing)
+    /// <param name="oldBytesMax">
+    /// Once this much of the old files is read, the rest waits for the next call. New files are always read, so that
+    /// the count keeps up with the writer.
+    /// </param>
+    /// <param name="closing">Ends the reading.</param>
+    public ValueFile[] Measure(long oldBytesMax, CancellationToken closing)
     {
-        var files = new List<ValueFile>();
-        foreach (var table in values.Files())
+        var unread = List().Where(static file => file.IsUncounted);
+        var oldBytes = 0L;
+        foreach (var file in unread.OrderByDescending(static file => file.Marks))
         {
-            closing.ThrowIfCancellationRequested();
-            if (_measured.TryGetValue(table.Name, out var known))
-                files.Add(AddNewMarks(known, _measuredMarks, marks));
-            else
-                files.Add(AddNewMarks(new ValueFile(table, DeadBytes: 0, MarkWords: 0), DeletionMarks.None, marks));
-        }
-
-        _measured = files.ToDictionary(static file => file.Table.Name);
-        _measuredMarks = marks;
-        return [.. files.OrderBy(static file => file.First)];
-    }
-
-    private ValueFile AddNewMarks(ValueFile file, DeletionMarks counted, DeletionMarks marks)
-    {
-        if (marks == counted)
-            return file;
-        Span<byte> key = stackalloc byte[RevisionKey.Bytes];
-        var deadBytes = file.DeadBytes;
-        var words = 0;
-        foreach (var word in marks.Within(file.First, file.Last))
-        {
-            words++;
-            var added = word.Without(counted.BitsOf(word.Group));
-            foreach (var revision in added.Revisions())
+            if (_old.Contains(file.Table.Name))
             {
-                RevisionKey.Write(revision, key);
-                deadBytes += values.BytesChargedTo(key);
+                if (oldBytes >= oldBytesMax)
+                    continue;
+                oldBytes += file.Bytes;
             }
+
+            using var scan = families.ScanStoredValues(file.First, file.Last);
+            _measured[file.Table.Name] = Count(file with { Sizes = ValueSizes.Read(scan, closing) }, _measuredMarks);
         }
 
-        return new ValueFile(file.Table, Math.Min(deadBytes, file.Bytes), words);
+        return InOrder();
     }
+
+    /// <summary>Like <see cref="Measure"/>, but reads no file.</summary>
+    public ValueFile[] List()
+    {
+        var marks = families.Marks;
+        _measured = values.Files().ToDictionary(static table => table.Name, table => Update(table, marks));
+        _measuredMarks = marks;
+        return InOrder();
+    }
+
+    private ValueFile[] InOrder() => [.. _measured.Values.OrderBy(static file => file.First)];
+
+    private ValueFile Update(TableFile table, DeletionMarks marks)
+    {
+        if (!_measured.TryGetValue(table.Name, out var known))
+            return Count(new ValueFile(table), marks);
+        var isUnchanged =
+            marks == _measuredMarks || WordsOf(known, marks).SequenceEqual(WordsOf(known, _measuredMarks));
+        return isUnchanged ? known : Count(known, marks);
+    }
+
+    private static ValueFile Count(ValueFile file, DeletionMarks marks)
+    {
+        var words = WordsOf(file, marks).ToList();
+        return file with
+        {
+            MarkWords = words.Count,
+            Marks = words.Sum(static word => BitOperations.PopCount(word.Bits)),
+            UncompressedDeadBytes = file.Sizes?.BytesOf(words) ?? 0,
+        };
+    }
+
+    private static IEnumerable<MarkWord> WordsOf(ValueFile file, DeletionMarks marks) =>
+        marks.Within(file.First, file.Last);
 }
 
-/// <summary>A file of values, with the estimated bytes of its dead values, and the words of their marks.</summary>
-internal sealed record ValueFile(TableFile Table, long DeadBytes, int MarkWords)
+/// <summary>A file of values, and how much of it is dead. Until the file is read, all of it counts as live.</summary>
+internal sealed record ValueFile(TableFile Table)
 {
+    public int Marks { get; init; }
+
+    public int MarkWords { get; init; }
+
+    public ValueSizes? Sizes { get; init; }
+
+    public long UncompressedDeadBytes { get; init; }
+
+    public bool IsUncounted => Marks > 0 && Sizes is null;
+
     public UInt128 First => RevisionKey.Nearest(Table.FirstKey);
 
     public UInt128 Last => RevisionKey.Nearest(Table.LastKey);
 
     public long Bytes => Table.Bytes;
 
+    /// <summary>The dead values' share of the file, as if all of its values compressed equally well.</summary>
+    public long DeadBytes =>
+        UncompressedDeadBytes == 0 ? 0 : (long)(Bytes * ((double)UncompressedDeadBytes / Sizes!.TotalBytes));
+
     public long LiveBytes => Bytes - DeadBytes;
+
+    /// <summary>What a rewrite writes if only the dead values compress.</summary>
+    public long LiveBytesMax => Sizes is null ? Bytes : Math.Min(Bytes, Sizes.TotalBytes - UncompressedDeadBytes);
 }
