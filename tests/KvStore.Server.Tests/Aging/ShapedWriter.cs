@@ -52,7 +52,7 @@ internal sealed class ShapedWriter(DataShape shape, Prng prng)
     private ByteString DrawValue(KeyGroup group)
     {
         var value = new byte[prng.Between(group.ValueBytes * 9 / 10, group.ValueBytes * 11 / 10)];
-        prng.Fill(value.AsSpan(0, group.Compresses ? value.Length / 2 : value.Length));
+        Random.Shared.NextBytes(value.AsSpan(0, group.Compresses ? value.Length / 2 : value.Length));
         return UnsafeByteOperations.UnsafeWrap(value);
     }
 }

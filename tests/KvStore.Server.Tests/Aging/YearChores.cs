@@ -72,10 +72,14 @@ internal sealed class YearChores(AgingCluster cluster)
 
     private async Task MoveLeaderAsync()
     {
-        var leader = await cluster.Processes.LeaderAsync();
-        using var client = cluster.Connect(leader);
-        var members = (await client.Cluster.ListAsync(new MemberListRequest())).Members.ToList();
-        var next = (members.FindIndex(member => member.Name == leader.Name) + 1) % members.Count;
+        var members = (await cluster.Client.Cluster.ListAsync(new MemberListRequest())).Members.ToList();
+        var status = await Until.ResultAsync(
+            () => cluster.Client.Maintenance.StatusAsync(),
+            static status => status.Leader != 0
+        );
+        var leader = members.FindIndex(member => member.ID == status.Leader);
+        var next = (leader + 1) % members.Count;
+        using var client = cluster.Connect(cluster.Processes.Members.Single(one => one.Name == members[leader].Name));
         await client.Maintenance.MoveLeaderAsync(new MoveLeaderRequest { TargetID = members[next].ID });
     }
 
