@@ -4,7 +4,7 @@ namespace KvStore.Server.Tests;
 
 /// <summary>
 /// What an application writes. Each step puts one key of each group, so long-lived values lie among short-lived values
-/// of other sizes. The first group is the long-lived one, and holds most of the data.
+/// of other sizes. The first group is the long-lived one, and holds most of the data. A step writes it last.
 /// </summary>
 /// <param name="Groups">The kinds of keys.</param>
 /// <param name="StepsPerTxn">The steps that share a transaction.</param>
@@ -19,6 +19,12 @@ internal sealed record DataShape(KeyGroup[] Groups, int StepsPerTxn, int BurstTx
     /// <summary>With four groups, a transaction then has at most etcd's 128 operations.</summary>
     private const int StepsPerTxnMax = 16;
 
+    /// <summary>A little more than a block of the store's files.</summary>
+    private const int FullBlockBytes = 8300;
+
+    /// <summary>How far the size of a value may be from its group's mean.</summary>
+    public required int SpreadPercent { get; init; }
+
     /// <summary>After this many transactions, the data has its steady size.</summary>
     public int TxnsToFill => (Groups[0].Keys / StepsPerTxn) + 1;
 
@@ -30,6 +36,11 @@ internal sealed record DataShape(KeyGroup[] Groups, int StepsPerTxn, int BurstTx
         do sizes = [.. Enumerable.Range(0, 2 + prng.Below(3)).Select(_ => DrawValueBytes(prng))];
         while (sizes.Sum() > StepBytesPerLongLivedByteMax * sizes[0]);
 
+        // Random sizes average out what depends on a value's place in its block. So some shapes repeat with the blocks.
+        var followsBlocks = prng.Chance(1, 3);
+        if (followsBlocks)
+            sizes = [.. sizes.Select(bytes => bytes * FullBlockBytes / sizes.Sum())];
+
         var groups = new KeyGroup[sizes.Length];
         for (var i = 0; i < groups.Length; i++)
         {
@@ -37,7 +48,10 @@ internal sealed record DataShape(KeyGroup[] Groups, int StepsPerTxn, int BurstTx
             groups[i] = new KeyGroup(keys, sizes[i], IsQueue: prng.Chance(1, 2), Compresses: prng.Chance(1, 6));
         }
 
-        return new DataShape(groups, (int)prng.Between(2, StepsPerTxnMax), BurstTxns: (int)prng.Between(10, 300));
+        return new DataShape(groups, (int)prng.Between(2, StepsPerTxnMax), BurstTxns: (int)prng.Between(10, 300))
+        {
+            SpreadPercent = followsBlocks ? 1 : 20,
+        };
     }
 
     public override string ToString() =>

@@ -17,7 +17,7 @@ internal sealed class ShapedWriter(DataShape shape, Prng prng)
         var overwritten = new HashSet<ByteString>();
         for (var step = _firstStep; step < _firstStep + shape.StepsPerTxn; step++)
         {
-            foreach (var (index, group) in shape.Groups.Index())
+            foreach (var (index, group) in shape.Groups.Index().Reverse())
             {
                 var isFull = step >= group.Keys;
                 var key = Key(index, isFull && !group.IsQueue ? prng.Below(group.Keys) : step);
@@ -51,7 +51,8 @@ internal sealed class ShapedWriter(DataShape shape, Prng prng)
 
     private ByteString DrawValue(KeyGroup group)
     {
-        var value = new byte[prng.Between(group.ValueBytes * 9 / 10, group.ValueBytes * 11 / 10)];
+        var spread = group.ValueBytes * shape.SpreadPercent / 100;
+        var value = new byte[group.ValueBytes + prng.Between(-spread, spread)];
         Random.Shared.NextBytes(value.AsSpan(0, group.Compresses ? value.Length / 2 : value.Length));
         return UnsafeByteOperations.UnsafeWrap(value);
     }
