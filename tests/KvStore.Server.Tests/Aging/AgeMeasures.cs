@@ -8,7 +8,7 @@ namespace KvStore.Server.Tests;
 /// Measures whatever is not data, while the cluster is at rest. Starts and backups are measured in processor time and
 /// in bytes read, which other programs on the machine hardly change.
 /// </summary>
-internal sealed partial class AgeMeasures(AgingCluster cluster, Func<Task> backUp)
+internal sealed partial class AgeMeasures(AgingCluster cluster)
 {
     private const double Mebi = 1 << 20;
     private const int SegmentMebibytes = 64;
@@ -76,7 +76,7 @@ internal sealed partial class AgeMeasures(AgingCluster cluster, Func<Task> backU
     private async Task MeasureBackupAsync()
     {
         var before = WorkOf(cluster.Oldest);
-        await backUp();
+        await cluster.BackUpAsync(cluster.Oldest);
         var after = WorkOf(cluster.Oldest);
         Add("backup, processor seconds", after.Seconds - before.Seconds, slack: 0.1);
         Add("backup, MiB read", after.ReadMebibytes - before.ReadMebibytes, slack: 8);

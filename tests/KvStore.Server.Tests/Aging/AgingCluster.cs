@@ -7,14 +7,14 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Real members with a user, which flush very often. The first member is never restarted by the year.
+/// Real members with a user. All but the last flush very often. The last has files of the usual size, because the
+/// joining of small files removes dead values, too, and would hide a cleaner that overlooks them.
 /// </summary>
 internal sealed class AgingCluster : IDisposable
 {
     /// <summary>The promise of docs/concepts/performance.md.</summary>
     public const double FilesPerDataMax = 1.5;
 
-    private const int EntriesPerFlush = 25;
     private const string User = "root";
     private const string Password = "aging";
 
@@ -30,6 +30,7 @@ internal sealed class AgingCluster : IDisposable
 
     public ProcessCluster Processes { get; }
 
+    /// <summary>The member that a year never restarts.</summary>
     public ServerProcess Oldest => Processes.Members[0];
 
     /// <summary>A client of <see cref="Oldest"/>.</summary>
@@ -42,14 +43,15 @@ internal sealed class AgingCluster : IDisposable
 
     public static async Task<AgingCluster> StartAsync(int members)
     {
+        string[] frequentFlushes = ["--snapshot-count=25"];
         var options = new ProcessClusterOptions
         {
             Members = members,
             Program = Environment.GetEnvironmentVariable("KVSTORE_LOAD_SERVER") ?? Checkout.Server,
             // With this budget and lifetime, the caches and the table of tokens are full early in a run.
-            Flags = static _ =>
+            Flags = name =>
                 [
-                    $"--snapshot-count={EntriesPerFlush}",
+                    .. name == $"m{members}" ? [] : frequentFlushes,
                     $"--memory-bytes={512 << 20}",
                     "--auth-token-ttl=60",
                     "--bcrypt-cost=4",
@@ -110,12 +112,21 @@ internal sealed class AgingCluster : IDisposable
         await member.UntilReadyAsync();
     }
 
-    /// <summary>Compacts the history, and makes the members flush, so that their files have all data.</summary>
+    /// <summary>Compacts the history. A backup then makes each member flush, so that its files have all data.</summary>
     public async Task SettleAsync()
     {
         await RetryAsync(() => ShapedWriter.CompactAsync(Client));
-        for (var entry = 0; entry < 2 * EntriesPerFlush; entry++)
-            await RetryAsync(() => Client.Kv.PutAsync("flushed", ""));
+        foreach (var member in Processes.Members)
+            await RetryAsync(() => BackUpAsync(member));
+    }
+
+    public async Task BackUpAsync(ServerProcess member)
+    {
+        using var client = Connect(member);
+        var bytes = 0L;
+        await foreach (var part in client.Maintenance.SnapshotAsync())
+            bytes += part.Blob.Length;
+        bytes.Should().BePositive();
     }
 
     /// <summary>

@@ -27,18 +27,10 @@ internal sealed class YearChores(AgingCluster cluster)
             new("compactions", EveryFiveMinutes, () => ShapedWriter.CompactAsync(cluster.Client)),
             new("leases", EveryFiveMinutes, UseLeaseAsync),
             new("logins with a watch on a new connection", EveryFiveMinutes, ReconnectAsync),
-            new("backups", Daily, BackUpAsync),
+            new("backups", Daily, () => cluster.BackUpAsync(cluster.Oldest)),
             new("transfers of leadership", Daily, MoveLeaderAsync),
             new("restarts", Daily / 2, RestartAsync),
         ];
-
-    public async Task BackUpAsync()
-    {
-        var bytes = 0L;
-        await foreach (var part in cluster.Client.Maintenance.SnapshotAsync())
-            bytes += part.Blob.Length;
-        bytes.Should().BePositive();
-    }
 
     /// <summary>Every second lease is revoked, and the others expire.</summary>
     private async Task UseLeaseAsync()

@@ -28,9 +28,8 @@ public sealed class YearSoakTests(ITestOutputHelper output)
         var writer = new ShapedWriter(shape, prng);
         for (var txn = 0; txn < shape.TxnsToFill; txn++)
             await AgingCluster.RetryAsync(() => writer.WriteAsync(cluster.Client));
-        var year = new YearChores(cluster);
-        var chores = year.For(shape, writer);
-        var measures = new AgeMeasures(cluster, year.BackUpAsync);
+        var chores = new YearChores(cluster).For(shape, writer);
+        var measures = new AgeMeasures(cluster);
 
         try
         {
