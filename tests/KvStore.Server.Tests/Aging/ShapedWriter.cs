@@ -20,15 +20,11 @@ internal sealed class ShapedWriter(DataShape shape, Prng prng)
             foreach (var (index, group) in shape.Groups.Index().Reverse())
             {
                 var isFull = step >= group.Keys;
-                var key = Key(index, isFull && !group.IsQueue ? prng.Below(group.Keys) : step);
                 // A transaction may put a key only once.
-                if (overwritten.Add(key))
-                    txn.Success.Add(
-                        new RequestOp
-                        {
-                            RequestPut = new() { Key = key, Value = DrawValue(group) },
-                        }
-                    );
+                ByteString key;
+                do key = Key(index, isFull && !group.IsQueue ? prng.Below(group.Keys) : step);
+                while (!overwritten.Add(key));
+                txn.Success.Add(new RequestOp { RequestPut = new() { Key = key, Value = DrawValue(group) } });
                 if (isFull && group.IsQueue)
                     txn.Success.Add(
                         new RequestOp { RequestDeleteRange = new() { Key = Key(index, step - group.Keys) } }
