@@ -85,6 +85,23 @@ public sealed class SpaceReleaseTests : IDisposable
     }
 
     [Fact]
+    public void FilesOfARemovedCopy_LeaveTheirDescriptorsToOthers()
+    {
+        using var release = new SpaceRelease([_folder.Path], filesMax: 2);
+        using var table = Make("1.sst", 9 * Megabyte);
+        Link(_folder.Combine("1.sst"), _folder.Combine("copy.sst"));
+        release.Poll();
+        File.Delete(_folder.Combine("copy.sst"));
+        using var next = Make("2.sst", 9 * Megabyte);
+        release.Poll();
+
+        File.Delete(_folder.Combine("2.sst"));
+        release.Poll();
+
+        release.Step().Should().BeTrue();
+    }
+
+    [Fact]
     public void FilesBeyondTheLimit_AreNotHeld()
     {
         using var release = new SpaceRelease([_folder.Path], filesMax: 1);

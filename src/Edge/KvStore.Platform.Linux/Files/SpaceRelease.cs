@@ -91,8 +91,10 @@ public sealed class SpaceRelease : IDisposable
     {
         foreach (var (path, file) in _held)
         {
+            // Each backup gives the store's files a second name for a while. The descriptor must go with that name.
+            var hasThisName = File.Exists(path);
             var links = Libc.FactsOf(file)?.Links;
-            if (links > 0)
+            if (links > 0 && hasThisName)
                 continue;
             _held.Remove(path);
             if (links == 0)
