@@ -53,6 +53,25 @@ public sealed class RescueTests : IDisposable
         (await _machine.ShellAsync(checksums)).Should().Be(before);
     }
 
+    [Theory]
+    [InlineData("kept")]
+    [InlineData("kept/member/wal")]
+    [InlineData("kept/data/member/wal")]
+    public async Task Directory_WithoutAMembersData_Fails_AndExportsNothing(string folder)
+    {
+        var probe = await ChildProcess.RunAsync("unshare", ["-rn", "true"]);
+        Assert.SkipWhen(probe.ExitCode != 0, "this user cannot make a namespace");
+        Directory.CreateDirectory(_machine.PathOf(folder));
+        await File.WriteAllTextAsync(_machine.PathOf("block"), Block("rescue-directory"));
+
+        var result = await _machine.AttemptAsync("KEPT=kept unshare -r bash block");
+
+        result.ExitCode.Should().NotBe(0);
+        result.Errors.Should().Contain("kept/member/wal");
+        Path.Exists(_machine.PathOf("kept.jsonl")).Should().BeFalse();
+        Path.Exists(_machine.PathOf("rescue")).Should().BeFalse("the block must work when it is run again");
+    }
+
     public void Dispose() => _machine.Dispose();
 
     private static string Block(string name) => _page.Split($"```sh {name}\n")[1].Split("```")[0];
