@@ -17,7 +17,7 @@ internal static class FindingsPage
     {
         [Ailment.ClusterSplit] = (
             Critical,
-            "Two clusters have one past: their servers have different leaders or members, or refuse each other. Or two claim to be the same member. A warning if the other part has no leader."
+            "Two clusters have one past: their servers have different leaders or members, have diverged logs, or refuse each other. Or two claim to be the same member. A warning if the other part has no leader."
         ),
         [Ailment.MembersDiffer] = (
             Critical,

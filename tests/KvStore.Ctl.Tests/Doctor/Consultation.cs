@@ -16,6 +16,11 @@ internal sealed record Consultation(int ExitCode, string Output)
         Machine = "LeaderChangesOften,DiskLow,DiskBusy",
         Open = "NoTls,NoAuthentication";
 
+    /// <summary>
+    /// A flag for members that get writes which a test does not repeat. With it, a short stall causes no election.
+    /// </summary>
+    public const string SteadyLeader = "--election-timeout=5000";
+
     private JsonElement Json => JsonElement.Parse(Output);
 
     public string Status => Json.GetProperty("status").GetString()!;
@@ -116,8 +121,19 @@ internal sealed record Consultation(int ExitCode, string Output)
     /// <summary>
     /// Reruns doctor until it reports exactly these findings, in this order, because a fault takes a while to show.
     /// </summary>
+    public static Task<Consultation> UntilAsync(
+        string[] names,
+        string endpoints,
+        string ignored,
+        params string[] words
+    ) => UntilAsync(names, static _ => true, endpoints, ignored, words);
+
+    /// <summary>
+    /// Also waits for a condition, because doctor may have other evidence, or skip a check, while a member stalls.
+    /// </summary>
     public static async Task<Consultation> UntilAsync(
         string[] names,
+        Func<Consultation, bool> isExpected,
         string endpoints,
         string ignored,
         params string[] words
@@ -126,33 +142,22 @@ internal sealed record Consultation(int ExitCode, string Output)
         using var limit = new CancellationTokenSource(Timeouts.Longer);
         var last = await Until.ResultAsync(
             () => AtAsync(endpoints, ignored, words),
-            found => found.Names.SequenceEqual(names) || limit.IsCancellationRequested,
+            found => (found.Names.SequenceEqual(names) && isExpected(found)) || limit.IsCancellationRequested,
             Timeout.InfiniteTimeSpan,
             interval: TimeSpan.FromMilliseconds(500)
         );
-        last.Names.Should().Equal(names, last.Output.Replace('{', '(').Replace('}', ')'));
+        var shown = last.Output.Replace('{', '(').Replace('}', ')');
+        last.Names.Should().Equal(names, shown);
+        isExpected(last).Should().BeTrue(shown);
         return last;
     }
 
-    /// <summary>
-    /// Reruns doctor until its only finding has this name and a text that matches the pattern. A finding can rest on
-    /// other evidence for a moment, for example while a member stalls.
-    /// </summary>
-    public static async Task<Consultation> UntilTextAsync(
+    /// <summary>Reruns doctor until its only finding has this name and a text that matches the pattern.</summary>
+    public static Task<Consultation> UntilTextAsync(
         string name,
         string pattern,
         string endpoints,
         string ignored,
         params string[] words
-    )
-    {
-        using var limit = new CancellationTokenSource(Timeouts.Longer);
-        var last = await Until.ResultAsync(
-            () => UntilAsync([name], endpoints, ignored, words),
-            found => Regex.IsMatch(found.TextOf(name), pattern) || limit.IsCancellationRequested,
-            Timeout.InfiniteTimeSpan
-        );
-        last.TextOf(name).Should().MatchRegex(pattern);
-        return last;
-    }
+    ) => UntilAsync([name], found => Regex.IsMatch(found.TextOf(name), pattern), endpoints, ignored, words);
 }

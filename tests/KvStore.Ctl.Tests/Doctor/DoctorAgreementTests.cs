@@ -39,13 +39,17 @@ public sealed class DoctorAgreementTests : IDisposable
             )
         )[0];
 
-        var split = await UntilAsync(["ClusterSplit"], members[1].Endpoint, Usual);
-        split
-            .TextOf("ClusterSplit")
-            .Should()
-            .MatchRegex(
+        static bool NamesBothLeaders(Consultation found) =>
+            Regex.IsMatch(
+                found.TextOf("ClusterSplit"),
                 @"^The members serve under different leaders: m[23] in term \d+ on m2, m3; m1 in term \d+ on m1\. What each has: .*the leader m1 on m1"
             );
+        await UntilAsync(["ClusterSplit"], NamesBothLeaders, members[1].Endpoint, Usual);
+
+        // The forced member is asked first, and has the longest log. The majority is still the cluster.
+        using var client = ClientOf(forced);
+        await Task.WhenAll(Enumerable.Range(0, 20).Select(_ => client.Kv.PutAsync("key", "value")));
+        await UntilAsync(["ClusterSplit"], NamesBothLeaders, $"{forced.Endpoint},{members[1].Endpoint}", Usual);
 
         await forced.KillAsync();
         var down = await UntilAsync(["QuorumAtRisk", "MemberDown"], members[1].Endpoint, Usual);
@@ -77,7 +81,7 @@ public sealed class DoctorAgreementTests : IDisposable
 
         await KillAndAwaitLeaderAsync(members[2]);
         await RejoinAsync(members[2], await found.FollowAsync("MembersDiffer", members[0].Endpoint, "member"));
-        (await UntilAsync([], members[0].Endpoint, Usual)).Unchecked.Should().NotContainMatch("*hash*");
+        await UntilAsync([], HasHashed, members[0].Endpoint, Usual);
     }
 
     [Fact]
@@ -99,6 +103,7 @@ public sealed class DoctorAgreementTests : IDisposable
         const string Pattern = "^m3: .* m3 and m[12] have applied different changes";
         var found = await UntilTextAsync("MembersDiffer", Pattern, endpoint, Usual);
 
+        await KillAndAwaitLeaderAsync(restarted);
         await RejoinAsync(restarted, await found.FollowAsync("MembersDiffer", endpoint, "member"));
         await Until.TrueAsync("m1 agrees with both peers", async () =>
         {
@@ -130,7 +135,9 @@ public sealed class DoctorAgreementTests : IDisposable
         };
         await channel.UnaryAsync(GrpcPaths.Alarm, raise, AlarmResponse.Parser);
 
-        var found = await UntilAsync(["MembersDiffer", "AlarmRaised"], endpoint, Usual);
+        static bool NamesMember(Consultation found) =>
+            found.TextOf("MembersDiffer").StartsWith("m3:", StringComparison.Ordinal);
+        var found = await UntilAsync(["MembersDiffer", "AlarmRaised"], NamesMember, endpoint, Usual);
         found
             .TextOf("AlarmRaised")
             .Should()
@@ -146,10 +153,9 @@ public sealed class DoctorAgreementTests : IDisposable
     public async Task Member_WithAnotherCompaction_Differs()
     {
         var members = await RestoreAsync(isEtcd: true, missingPuts: 0, isOddCompacted: true);
-        (await UntilAsync(["MembersDiffer"], members[0].Endpoint, Usual))
-            .TextOf("MembersDiffer")
-            .Should()
-            .Be("m3: has other data than the majority: the last compaction is at revision 0 on m1, m2; 2 on m3.");
+        const string Text =
+            "m3: has other data than the majority: the last compaction is at revision 0 on m1, m2; 2 on m3.";
+        await UntilTextAsync("MembersDiffer", $"^{Regex.Escape(Text)}$", members[0].Endpoint, Usual);
     }
 
     [Fact]
@@ -174,7 +180,9 @@ public sealed class DoctorAgreementTests : IDisposable
     [Fact]
     public async Task LargeStore_IsHashedOnlyOnRequest()
     {
-        var members = await StartAsync(await MakeAsync(new ProcessClusterOptions { Members = 2 }));
+        var members = await StartAsync(
+            await MakeAsync(new ProcessClusterOptions { Members = 2, Flags = static _ => [SteadyLeader] })
+        );
         using var client = ClientOf(members[0]);
         for (var bytes = 0; bytes <= CrossExamination.HashBytesMax; bytes += 1_000_000)
             await client.Kv.PutAsync($"key{bytes}", new string('v', 1_000_000));
@@ -182,7 +190,9 @@ public sealed class DoctorAgreementTests : IDisposable
         (await UntilAsync([], members[0].Endpoint, Usual + ",EvenVoters"))
             .Unchecked.Should()
             .Equal("the hash of the keys of m1, m2 (the store is large, so add --hash)");
-        (await UntilAsync([], members[0].Endpoint, Usual + ",EvenVoters", "--hash")).Unchecked.Should().BeEmpty();
+        (await UntilAsync([], HasHashed, members[0].Endpoint, Usual + ",EvenVoters", "--hash"))
+            .Unchecked.Should()
+            .BeEmpty();
     }
 
     /// <summary>
@@ -284,7 +294,7 @@ public sealed class DoctorAgreementTests : IDisposable
     public async Task Followers_WithoutALink_AreFound_AndSoIsALeadershipThatMovesOften()
     {
         // m1 must stay the leader once the followers have no link, so a short stall must not cause an election.
-        var options = new ProcessClusterOptions { Flags = static _ => ["--election-timeout=5000"] };
+        var options = new ProcessClusterOptions { Flags = static _ => [SteadyLeader] };
         var members = await StartAsync(await MakeAsync(options));
         var all = string.Join(',', members.Select(static member => member.Endpoint));
         using var client = ClientOf(members[0]);
@@ -362,8 +372,17 @@ public sealed class DoctorAgreementTests : IDisposable
         await UntilAsync([], member.Endpoint, Ignored);
     }
 
+    private static bool HasHashed(Consultation found) =>
+        !found.Unchecked.Exists(static text => text.Contains("hash", StringComparison.Ordinal));
+
     private Task<ServerProcess[]> MakeAsync(bool isEtcd) =>
-        MakeAsync(new ProcessClusterOptions { Program = isEtcd ? Checkout.Etcd : Checkout.Server });
+        MakeAsync(
+            new ProcessClusterOptions
+            {
+                Program = isEtcd ? Checkout.Etcd : Checkout.Server,
+                Flags = static _ => [SteadyLeader],
+            }
+        );
 
     /// <summary>
     /// Restores and starts three members. The third member's snapshot has a different value, and lacks the last

@@ -25,7 +25,7 @@ public sealed class DoctorClusterTests : IDisposable
     [Fact]
     public async Task SecureCluster_IsOneLine_UntilItsMembersFail()
     {
-        var members = await StartSecureAsync(Checkout.Server, days: 365);
+        var members = await StartSecureAsync(Checkout.Server, days: 365, SteadyLeader);
         var endpoint = "https://" + members[0].Endpoint;
         string[] tls = ["--cacert", _folder.Combine("ca.crt")],
             root = [.. tls, "--user=root:secret"];
@@ -36,7 +36,7 @@ public sealed class DoctorClusterTests : IDisposable
         await SucceedAsync(endpoint, [.. tls, "auth", "enable"]);
 
         await UntilAsync([], endpoint, Slow, root);
-        (await SucceedAsync(endpoint, [.. root, "doctor", "--ignore", Slow]))
+        (await UntilSoundAsync(endpoint, [.. root, "--ignore", Slow]))
             .Should()
             .MatchRegex(@"^No problems found: 3 members, KvStore \S+, leader m\d, \d+ B of 2\.1 GB\.\n$");
         (await SucceedAsync(endpoint, [.. root, "get", "", "--prefix", "-w=json"])).Should().Contain("\"revision\":1,");
@@ -50,6 +50,7 @@ public sealed class DoctorClusterTests : IDisposable
         members[2].Process.Signal(ChildProcess.SignalStop);
         var frozen = await UntilAsync(
             ["QuorumAtRisk", "MemberDown"],
+            static found => found.TextOf("MemberDown").Contains("the TLS handshake", StringComparison.Ordinal),
             endpoint,
             Slow,
             [.. root, "--command-timeout=3s"]
@@ -140,7 +141,7 @@ public sealed class DoctorClusterTests : IDisposable
                 "m1, m2, m3: the certificate of the client port expires in 10 days.",
                 "member.crt expires in 10 days."
             );
-        (await SucceedAsync(endpoint, [.. tls, "doctor", "--ignore", Ignored]))
+        (await UntilSoundAsync(endpoint, [.. tls, "--ignore", Ignored]))
             .Should()
             .MatchRegex(
                 @"^No problems found: 3 members, etcd 3\.[0-9.]+, leader m\d, \d+ kB of 2\.1 GB\. Not checked: the memory limit and free disk space of m1, m2, m3 .*; peer and CA certificates .*\.\n$"
@@ -177,7 +178,7 @@ public sealed class DoctorClusterTests : IDisposable
     [Fact]
     public async Task TwoMembers_WithASlowLinkAndAWrongUrl_AreFound()
     {
-        var plain = await MakeAsync(new() { Members = 2 });
+        var plain = await MakeAsync(new() { Members = 2, Flags = static _ => [SteadyLeader] });
         await using var link = new FaultyLink(plain[1].PeerPort);
         link.Set(LinkFault.Delays);
         var initial = $"--initial-cluster=m1=http://127.0.0.1:{plain[0].PeerPort},m2=http://{link.Endpoint}";
@@ -334,7 +335,7 @@ public sealed class DoctorClusterTests : IDisposable
     [Fact]
     public async Task Founder_ThatHasNotStarted_AndIsLaterFoundedAlone_IsFound()
     {
-        var members = await MakeAsync(new() { Program = Checkout.Etcd });
+        var members = await MakeAsync(new() { Program = Checkout.Etcd, Flags = static _ => [SteadyLeader] });
         await StartAsync(members[..2]);
         var early = await UntilAsync(["QuorumAtRisk", "MemberNotStarted"], members[0].Endpoint, $"{Open},{Slow}");
         early
@@ -366,6 +367,23 @@ public sealed class DoctorClusterTests : IDisposable
         await found.FollowAsync("ForeignMember", members[0].Endpoint, "member");
         await StartAsync(members[2].With($"--data-dir={_folder.Combine("empty")}", "--initial-cluster-state=existing"));
         await UntilAsync([], members[0].Endpoint, $"{Open},{Slow}");
+    }
+
+    /// <summary>Reruns doctor until it finds no problem and has compared the hashes, and returns its text.</summary>
+    private static Task<string> UntilSoundAsync(string endpoint, string[] flags)
+    {
+        return Until.ResultAsync(RunAsync, IsSound, Timeouts.Longer);
+
+        async Task<string> RunAsync()
+        {
+            var run = new CtlRun();
+            var code = await run.RunAtAsync(endpoint, ["doctor", .. flags]);
+            return code == 0 ? run.Output : $"exit code {code}: {run.Output}";
+        }
+
+        static bool IsSound(string text) =>
+            text.StartsWith("No problems", StringComparison.Ordinal)
+            && !text.Contains("hash", StringComparison.Ordinal);
     }
 
     private static async Task<string> SucceedAsync(string endpoint, params string[] words)

@@ -39,7 +39,7 @@ public sealed class DoctorManualTests
             );
 
     /// <summary>
-    /// Searches the tests' sources for calls of <see cref="Consultation.UntilAsync"/>, which runs doctor on real
+    /// Searches the tests' sources for calls of <c>Consultation.UntilAsync</c>, which runs doctor on real
     /// members and requires exactly the given findings.
     /// </summary>
     [Fact]

@@ -235,6 +235,12 @@ public sealed class WrongDataTests : IDisposable
 
         await AssertFencedAsync(sound, "(a majority has run on older copies");
         (await GetAsync(copied[0])).Should().Be("of the copies");
+        var diagnosis = await Until.ResultAsync(
+            () => CtlAt(copied[0]).RunAsync("doctor"),
+            static doctor => doctor.Output.Contains("MemberDown", StringComparison.Ordinal)
+        );
+        diagnosis.Output.Should().Match($"*ClusterSplit: The members' logs have diverged*differs from {sound.Name}*");
+        diagnosis.Output.Should().NotContain("member remove");
         await KillAsync(copied);
         await AssertFencedAsync(sound, "(a majority has run on older copies");
         await CtlAt(sound).SucceedAsync("member", "recover", "--data-dir", DirectoryOf(sound));

@@ -21,6 +21,9 @@ internal sealed class PeerMetrics
     /// <summary>Null until the member's data is open.</summary>
     public RivalMembers? Rivals { get; set; }
 
+    /// <summary>Null until the member's data is open.</summary>
+    public DivergedPeers? Diverged { get; set; }
+
     public void OnConnected(MemberId peer, PeerChannel channel) => _connected[(peer, channel)] = true;
 
     public void OnDisconnected(MemberId peer, PeerChannel channel)
@@ -63,6 +66,9 @@ internal sealed class PeerMetrics
         text.Family("etcd_network_peer_round_trip_time_seconds");
         foreach (var (_, times) in _roundTrips.ToArray().OrderBy(entry => entry.Key.Value))
             times.WriteTo(text);
+        text.Family("kvstore_peer_log_diverged");
+        foreach (var peer in others)
+            text.Sample("kvstore_peer_log_diverged", $"Remote=\"{peer}\"", Diverged?.Contains(peer) == true ? 1 : 0);
         WriteRivals(text, Rivals?.Current ?? []);
     }
 

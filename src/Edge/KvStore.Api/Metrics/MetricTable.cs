@@ -155,6 +155,7 @@ public static class MetricTable
         new("kvstore_peer_data_differs", Gauge, "Whether this member and a voter have applied different changes. Missing until the two were compared. Label: `Remote`."),
         new("kvstore_peer_url_unreachable", Gauge, "Whether a member cannot be reached at its peer URLs, and serves over connections that it opens itself. Label: `To`."),
         new("kvstore_founding_allowed", Gauge, "Whether the member runs with `--allow-founding` in the cluster state `auto`."),
+        new("kvstore_peer_log_diverged", Gauge, "Whether a member's log contradicted this member's when the two last met. A restart of this member resets it. Label: `Remote`."),
         new("kvstore_rival_revision", Gauge, "The revision of a member that runs in another cluster with the same past, as after a recovery; 0 if unknown. Label: `Remote`."),
         new("kvstore_rival_has_leader", Gauge, "Whether a member in another cluster with the same past has a leader. Label: `Remote`."),
         new("kvstore_memory_budget_bytes", Gauge, "The memory that this member keeps to: from its container, --memory-bytes, or the machine."),

@@ -83,10 +83,11 @@ internal static class Doctor
 
     private static string Summary(ExaminedCluster cluster)
     {
+        // Terms cannot decide between two leaders, because a recovery raises the term without any election.
         var leader = cluster
-            .Readings.Select(static reading => reading.Status)
-            .Where(static status => status is { Leader: not 0 })
-            .MaxBy(static status => status!.RaftTerm);
+            .Readings.Where(static reading => reading.Status is { Leader: not 0 })
+            .GroupBy(static reading => reading.Status!.Leader)
+            .MaxBy(static followers => (followers.Count(static reading => reading.HasRead), followers.Count()));
         var fullest = cluster
             .Readings.Where(static reading => reading.SizeBytes is not null)
             .MaxBy(static reading => reading.SizeBytes / reading.QuotaBytes ?? 0);
@@ -111,7 +112,7 @@ internal static class Doctor
                 " and ",
                 cluster.Readings.Select(static reading => reading.Release).OfType<string>().Distinct()
             ),
-            leader is null ? null : $"leader {cluster.NameOf(leader.Leader)}",
+            leader is null ? null : $"leader {cluster.NameOf(leader.Key)}",
             fullest is null ? null : SpaceChecks.Use(fullest),
         ];
         return string.Join(", ", parts.Where(static part => !string.IsNullOrEmpty(part)));

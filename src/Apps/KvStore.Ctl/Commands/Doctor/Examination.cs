@@ -111,15 +111,23 @@ internal sealed class Examination(Invocation call) : IDisposable
         return added;
     }
 
-    /// <summary>The newest member list of the cluster that most endpoints belong to.</summary>
-    private static IReadOnlyList<Member> MembersOf(IEnumerable<MemberReading> given) =>
-        given
+    /// <summary>
+    /// The member list of the cluster that most endpoints belong to: the list with the most members that serve reads,
+    /// and of those the newest. The index alone cannot decide, because a member that was forced into a cluster of its
+    /// own keeps the cluster's ID, and may be ahead of the majority that it has left.
+    /// </summary>
+    private static IReadOnlyList<Member> MembersOf(IEnumerable<MemberReading> given)
+    {
+        var readings = given
             .Where(static reading => reading.Members is not null)
             .GroupBy(static reading => reading.Status?.Header.ClusterId)
-            .MaxBy(static cluster => cluster.Count())
-            ?.MaxBy(static reading => reading.Status?.RaftAppliedIndex ?? 0)
-            ?.Members
-        ?? [];
+            .MaxBy(static cluster => cluster.Count());
+        if (readings is null)
+            return [];
+        var serving = readings.Where(static reading => reading.HasRead).Select(static reading => reading.Id).ToList();
+        int ServingIn(MemberReading reading) => reading.Members!.Count(member => serving.Contains(member.ID));
+        return readings.MaxBy(reading => (ServingIn(reading), reading.Status?.RaftAppliedIndex ?? 0))!.Members!;
+    }
 
     /// <summary>
     /// Picks the visit (the queries of one address) in which the member itself answered most completely. If it answered

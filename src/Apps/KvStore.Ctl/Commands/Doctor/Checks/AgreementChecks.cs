@@ -19,7 +19,7 @@ internal static class AgreementChecks
     {
         var serving = cluster.Compared.Where(static reading => reading.HasRead).ToList();
         var split = OfTwins(cluster) ?? OfLeaders(cluster, serving) ?? OfLists(cluster, serving);
-        if (SplitChecks.Of(cluster, split) is { } parts)
+        if ((SplitChecks.Of(cluster, split) ?? SplitChecks.OfDivergedLogs(cluster)) is { } parts)
             return [parts];
 
         // Prefer a symptom that names a member, because it says more.

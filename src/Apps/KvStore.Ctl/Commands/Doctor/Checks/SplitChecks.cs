@@ -59,6 +59,32 @@ internal static class SplitChecks
     }
 
     /// <summary>
+    /// Reports members whose logs contradict each other. One side is usually fenced and has exited, so the evidence
+    /// comes from the side that still runs.
+    /// </summary>
+    public static Symptom? OfDivergedLogs(ExaminedCluster cluster)
+    {
+        var findings =
+            from reading in cluster.Readings
+            from sample in reading.Metrics?.All("kvstore_peer_log_diverged") ?? []
+            where sample.Value > 0
+            join peer in cluster.Members on sample.Id("Remote") equals peer.Member.ID
+            group cluster.NameOf(peer.Member.ID) by cluster.NameOf(reading) into peers
+            select $"{peers.Key} differs from {string.Join(", ", peers.Order(StringComparer.Ordinal))}";
+        var evidence = string.Join("; ", findings);
+        if (evidence.Length == 0)
+            return null;
+        return new Symptom(
+            Ailment.ClusterSplit,
+            Severity.Critical,
+            Member: null,
+            $"The members' logs have diverged, because a majority has run on older copies of its data: {evidence}.",
+            "Stop the writers, and delete no data: each side may have writes that the other lacks, even a side that is down. "
+                + "Then choose the side to keep, as troubleshoot/wrong-data.md#the-logs-have-branched says."
+        );
+    }
+
+    /// <summary>
     /// Replaces the advice that assumes one cluster, if there are two. Following that advice could discard the only
     /// copy of some writes, or make a third cluster.
     /// </summary>
