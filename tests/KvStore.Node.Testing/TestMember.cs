@@ -54,6 +54,9 @@ public sealed class TestMember
     /// <summary>Why the last process ended by itself.</summary>
     public string? EndedBecause { get; private set; }
 
+    /// <summary>How often this member's processes have ticked.</summary>
+    public int Ticks { get; private set; }
+
     /// <summary>When the next process ticks for the first time.</summary>
     public TimeSpan FirstTickAfter { get; set; } = TickInterval;
 
@@ -178,6 +181,7 @@ public sealed class TestMember
 
     private void TickAfter(TimeSpan time) => Process.After(time, () =>
         {
+            Ticks++;
             Node!.Tick(Process.Now);
             TickAfter(TickInterval);
         });

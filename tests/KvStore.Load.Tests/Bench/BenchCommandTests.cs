@@ -76,10 +76,10 @@ public sealed class BenchCommandTests(OneMember member) : IClassFixture<OneMembe
         result.GetProperty("missing").GetInt64().Should().Be(0);
     }
 
-    // Twenty puts are scheduled in the measured time, and forty in the warm-up. A slow machine sends some of the
-    // warm-up's puts late.
+    // A stall moves calls between the warm-up and the measured time, so only their sums are certain. WatchRunTests
+    // controls the clock, and checks the border.
     [Fact]
-    public async Task BenchWatch_CountsNoEventsOfTheWarmUp()
+    public async Task BenchWatch_WithAWarmUp_AccountsForEveryEvent()
     {
         var result = await RunAsync(
             "watch",
@@ -97,10 +97,11 @@ public sealed class BenchCommandTests(OneMember member) : IClassFixture<OneMembe
             "500ms"
         );
 
-        var (puts, _) = Figures(result.GetProperty("puts"));
-        var (events, _) = Figures(result.GetProperty("events"));
-        puts.Should().BeInRange(1, 45);
-        events.Should().BeInRange(1, (2 * puts) + 40);
+        static long Total(JsonElement calls) =>
+            calls.GetProperty("done").GetInt64() + calls.GetProperty("done_unmeasured").GetInt64();
+        var puts = Total(result.GetProperty("puts"));
+        puts.Should().BeInRange(1, 60);
+        Total(result.GetProperty("events")).Should().Be(2 * puts);
         result.GetProperty("missing").GetInt64().Should().Be(0);
     }
 

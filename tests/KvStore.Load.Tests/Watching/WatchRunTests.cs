@@ -7,6 +7,46 @@ namespace KvStore.Load.Tests;
 public sealed class WatchRunTests
 {
     [Fact]
+    public async Task Events_OfTheWarmUp_AreNotMeasured()
+    {
+        using var cluster = await ProcessCluster.StartAsync(new() { Members = 1 });
+        var channel = cluster.ChannelOf(cluster.Members[0]);
+        var clock = new FakeTimeProvider();
+        var watchers = new WatchPlan
+        {
+            Channels = [channel],
+            Watchers = 2,
+            Streams = 1,
+            Prefix = "w/",
+        };
+        var writers = new LoadPlan
+        {
+            Channels = [channel],
+            Clients = 1,
+            Time = clock,
+            WarmUp = TimeSpan.FromHours(1),
+            Duration = TimeSpan.FromDays(30),
+        };
+        var run = new WatchRun(watchers, writers, new KeySpace(), new CallOptions());
+        using var stop = new CancellationTokenSource();
+        Task AdvanceUntilAsync(TimeSpan step, Func<bool> isReached) =>
+            Until.TrueAsync(() =>
+            {
+                clock.Advance(step);
+                return isReached();
+            });
+
+        var running = run.RunAsync(stop.Token);
+        await AdvanceUntilAsync(TimeSpan.FromMilliseconds(10), () => run.Events.Total >= 10);
+        run.Events.Done.Should().Be(0);
+        await AdvanceUntilAsync(TimeSpan.FromMinutes(2), () => run.Events.Done > 0);
+        await stop.CancelAsync();
+        await AdvanceUntilAsync(TimeSpan.FromMilliseconds(10), () => running.IsCompleted);
+
+        (await running).Events.DoneUnmeasured.Should().BeGreaterThanOrEqualTo(10);
+    }
+
+    [Fact]
     public async Task ServerThatDies_IsAFailureOfEachStream_AndWhatCameBeforeIsKept()
     {
         using var folder = new TestFolder();

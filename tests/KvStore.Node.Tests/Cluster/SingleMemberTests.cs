@@ -127,14 +127,10 @@ public sealed class SingleMemberTests
     public void NewMember_IsPublishedBeforeItsSecondTick()
     {
         var cluster = TestCluster.Founded(1, seed: 6);
-        var begun = cluster.World.Now;
         var member = cluster.Members[0];
         member.Start();
         cluster.Until(() => member.Status.IsPublished, "publication");
-        (cluster.World.Now - begun)
-            .Should()
-            .BeGreaterThanOrEqualTo(TimeSpan.Zero)
-            .And.BeLessThanOrEqualTo(2 * TestMember.TickInterval);
+        member.Ticks.Should().BeLessThan(2);
     }
 
     [Fact]

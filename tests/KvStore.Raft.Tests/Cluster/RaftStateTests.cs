@@ -73,13 +73,15 @@ public sealed class RaftStateTests
                 )
             )
             .Should()
-            .ThrowExactly<InvariantBrokenException>();
+            .ThrowExactly<InvariantBrokenException>()
+            .WithMessage("*a membership comes from the start of the log*");
 
     [Fact]
     public void Start_WithImpossibleOptions_BreaksAnInvariant() =>
         Invoking(() => new RaftCore(new RaftOptions { Self = MemberId.None }, RaftState.Founding(_three), new Prng(1)))
             .Should()
-            .ThrowExactly<InvariantBrokenException>();
+            .ThrowExactly<InvariantBrokenException>()
+            .WithMessage("*a member has an id*");
 
     [Fact]
     public void Options_ByDefault_ProtectALiveLeader()

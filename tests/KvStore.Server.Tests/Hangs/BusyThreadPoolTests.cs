@@ -35,15 +35,17 @@ public sealed class BusyThreadPoolTests
         }
         """;
 
-    /// <summary>A leader that hears nobody steps down within two seconds.</summary>
-    private static readonly TimeSpan _busyTime = TimeSpan.FromSeconds(3);
+    /// <summary>A leader that hears nobody steps down within two election timeouts.</summary>
+    private static readonly TimeSpan _busyTime = TimeSpan.FromSeconds(11);
 
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task Heartbeats_WhileCallsWaitForThePool_KeepTheLeader(bool hasTls)
     {
-        using var cluster = await ProcessCluster.MakeAsync(new() { HasTls = hasTls });
+        // With the default timeout, a stall of the test's machine would cause an election, too.
+        var options = new ProcessClusterOptions { HasTls = hasTls, Flags = static _ => ["--election-timeout=5000"] };
+        using var cluster = await ProcessCluster.MakeAsync(options);
         var busyFile = cluster.Folder("busy");
         var library = cluster.Folder("busy.so");
         await File.WriteAllBytesAsync(library, await HangingDisk.CompileAsync(Source));

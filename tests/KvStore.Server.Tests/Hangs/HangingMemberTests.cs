@@ -18,12 +18,21 @@ public sealed class HangingMemberTests(ITestOutputHelper output)
     public Task Leader_Hangs_ClientsOfTheOthersGoOn() =>
         new HangRounds(output).RunAsync(members: 3, _shortHang, isEveryMember: false);
 
+    /// <summary>
+    /// No election can finish while all disks hang. So three members get a timeout that outlasts a short stall.
+    /// </summary>
     [Theory]
-    [InlineData(1)]
-    [InlineData(3)]
-    public async Task AllDisks_Hang_WatchesAndReadsThatRequireALeaderGoOn(int members)
+    [InlineData(1, 1)]
+    [InlineData(3, 5)]
+    public async Task AllDisks_Hang_WatchesAndReadsThatRequireALeaderGoOn(int members, int electionSeconds)
     {
-        using var cluster = await ProcessCluster.StartAsync(new() { Members = members, HasHangingDisks = true });
+        var options = new ProcessClusterOptions
+        {
+            Members = members,
+            HasHangingDisks = true,
+            Flags = _ => [$"--election-timeout={electionSeconds * 1000}"],
+        };
+        using var cluster = await ProcessCluster.StartAsync(options);
         var (leader, _) = await cluster.UntilSoundAsync();
         // The leader of a new cluster proposes this ID at a tick. If that entry were committed while the disks begin to
         // hang, a member could neither sync nor apply it, and its linearizable reads would have to wait.
@@ -31,7 +40,7 @@ public sealed class HangingMemberTests(ITestOutputHelper output)
         var marked = new CallOptions
         {
             Headers = new Metadata { { "hasleader", "true" } },
-            Timeout = TimeSpan.FromMinutes(1),
+            Timeout = Timeouts.Longer,
         };
         var revision = await cluster.AssertAgreeAsync();
         var watchers = cluster
@@ -41,20 +50,19 @@ public sealed class HangingMemberTests(ITestOutputHelper output)
             cluster.DiskOf(member).HangLog();
         var put = cluster.ChannelOf(leader).PutAsync("a", "slow");
 
-        // Wait until the leader reports that its disk has hung for 4 s or more. A member that wrongly evicted its
-        // clients would have ended their watches by then.
+        // Wait until the leader reports that its disk has hung for four election timeouts. A member that wrongly
+        // evicted its clients would have ended their watches by then.
         await Until.TrueAsync(
             async () =>
             {
                 var status = await cluster
                     .ChannelOf(leader)
                     .UnaryAsync(GrpcPaths.Status, new StatusRequest(), StatusResponse.Parser);
-                if (status.Errors.Any(static error => Regex.IsMatch(error, @" ([4-9]|\d\d)s$")))
-                    return true;
-                put.IsCompleted.Should().BeFalse();
-                return false;
+                // The put may time out meanwhile. It is applied later all the same.
+                put.IsCompletedSuccessfully.Should().BeFalse();
+                return status.Errors.Any(error => SecondsIn(error) >= 4 * electionSeconds);
             },
-            Timeout.InfiniteTimeSpan,
+            Timeouts.Usual,
             interval: TimeSpan.FromMilliseconds(100)
         );
 
@@ -73,4 +81,7 @@ public sealed class HangingMemberTests(ITestOutputHelper output)
         await Task.WhenAll(watchers.Select(watcher => watcher.UntilSeenAsync(revision + 1, timeout.Token)));
         watchers.ForEach(static watcher => watcher.Dispose());
     }
+
+    private static int SecondsIn(string error) =>
+        int.TryParse(Regex.Match(error, @" (\d+)s$").Groups[1].Value, out var seconds) ? seconds : 0;
 }
