@@ -27,6 +27,12 @@ internal static class JsonSocket
 
     private const int ReceiveBytes = 4096;
 
+    /// <summary>How long the last message and our close frame may wait for a client that does not read.</summary>
+    private static readonly TimeSpan _sendTimeout = TimeSpan.FromSeconds(30);
+
+    /// <summary>How long to wait for the client's close frame (RFC 6455, 7.1.2), which takes one round trip.</summary>
+    private static readonly TimeSpan _closeTimeout = TimeSpan.FromSeconds(2);
+
     public static bool IsAskedFor(HttpRequest request) =>
         HttpMethods.IsGet(request.Method)
         && request.Headers.SecWebSocketKey.Count == 1
@@ -42,10 +48,13 @@ internal static class JsonSocket
         var token = Token(http.Request.Headers);
         using var socket = await AcceptAsync(http, token is not null).ConfigureAwait(false);
         using var wait = HalfClose.EndsWait(http);
-        using var ended = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
+        // Cancelling a send or a receive aborts the socket. So the call has a token of its own, and can end first.
+        using var aborted = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
+        using var ended = CancellationTokenSource.CreateLinkedTokenSource(aborted.Token);
+        using var closing = ended.Token.Register(() => aborted.CancelAfter(_sendTimeout));
         var requests = new Pipe();
-        var receiving = ReceiveAsync(socket, requests.Writer, ended);
-        var lines = new SocketLines(socket);
+        var receiving = ReceiveAsync(socket, requests.Writer, ended, aborted.Token);
+        var lines = new SocketLines(socket, aborted.Token);
         try
         {
             await using (lines.ConfigureAwait(false))
@@ -53,15 +62,16 @@ internal static class JsonSocket
                 await answer(Post(http, token, requests.Reader, lines, ended.Token)).ConfigureAwait(false);
             }
 
-            if (!ended.IsCancellationRequested && socket.State is WebSocketState.Open or WebSocketState.CloseReceived)
-                await TryCloseAsync(socket, ended.Token).ConfigureAwait(false);
+            if (socket.State is WebSocketState.Open or WebSocketState.CloseReceived)
+                await TryCloseAsync(socket, aborted.Token).ConfigureAwait(false);
         }
         finally
         {
             // The receiver uses the pipe and the objects that are disposed here. So wait for it first, also when the
-            // answer failed because the client disconnected.
+            // answer failed because the client disconnected. It ends with the client's close frame, or at the timeout.
             await requests.Reader.CompleteAsync().ConfigureAwait(false);
             await ended.CancelAsync().ConfigureAwait(false);
+            aborted.CancelAfter(_closeTimeout);
             await receiving.ConfigureAwait(false);
         }
     }
@@ -129,23 +139,30 @@ internal static class JsonSocket
     /// Reads the client's messages. The call ends when the client closes the socket or disconnects, because a WebSocket
     /// has no half-close.
     /// </summary>
-    private static async Task ReceiveAsync(WebSocket socket, PipeWriter requests, CancellationTokenSource ended)
+    private static async Task ReceiveAsync(
+        WebSocket socket,
+        PipeWriter requests,
+        CancellationTokenSource ended,
+        CancellationToken aborted
+    )
     {
         try
         {
+            var isCallReading = true;
             while (true)
             {
                 var received = await socket
-                    .ReceiveAsync(requests.GetMemory(ReceiveBytes), ended.Token)
+                    .ReceiveAsync(requests.GetMemory(ReceiveBytes), aborted)
                     .ConfigureAwait(false);
                 if (received.MessageType == WebSocketMessageType.Close)
                     break;
+                if (!isCallReading)
+                    continue;
                 requests.Advance(received.Count);
                 if (received.EndOfMessage)
                     requests.Write("\n"u8);
                 // While the pipe is full, this flush pauses reading from the client.
-                if ((await requests.FlushAsync(ended.Token).ConfigureAwait(false)).IsCompleted)
-                    break;
+                isCallReading = !(await requests.FlushAsync(aborted).ConfigureAwait(false)).IsCompleted;
             }
 
             await ended.CancelAsync().ConfigureAwait(false);
@@ -163,7 +180,7 @@ internal static class JsonSocket
         try
         {
             await socket
-                .CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, cancellationToken)
+                .CloseOutputAsync(socket.CloseStatus ?? WebSocketCloseStatus.NormalClosure, null, cancellationToken)
                 .ConfigureAwait(false);
         }
         catch (Exception gone) when (gone is OperationCanceledException or WebSocketException or IOException)
@@ -190,9 +207,9 @@ internal static class JsonSocket
 
 /// <summary>
 /// Sends each line as one text message, without its line end. Text without a line end is sent when the stream is
-/// completed.
+/// completed. Only <paramref name="aborted"/> interrupts a message, because no close frame can follow half a message.
 /// </summary>
-internal sealed class SocketLines(WebSocket socket) : Stream
+internal sealed class SocketLines(WebSocket socket, CancellationToken aborted) : Stream
 {
     private readonly ByteWriter _line = new();
 
@@ -215,11 +232,12 @@ internal sealed class SocketLines(WebSocket socket) : Stream
         CancellationToken cancellationToken = default
     )
     {
+        cancellationToken.ThrowIfCancellationRequested();
         while (buffer.Span.IndexOf((byte)'\n') is >= 0 and var end)
         {
             _line.Write(buffer.Span[..end]);
             buffer = buffer[(end + 1)..];
-            await SendAsync(cancellationToken).ConfigureAwait(false);
+            await SendAsync().ConfigureAwait(false);
         }
 
         _line.Write(buffer.Span);
@@ -240,9 +258,9 @@ internal sealed class SocketLines(WebSocket socket) : Stream
         try
         {
             if (_line.WrittenSpan.Length > 0 && socket.State == WebSocketState.Open)
-                await SendAsync(CancellationToken.None).ConfigureAwait(false);
+                await SendAsync().ConfigureAwait(false);
         }
-        catch (Exception gone) when (gone is WebSocketException or IOException)
+        catch (Exception gone) when (gone is OperationCanceledException or IOException)
         {
             // The client is gone, so there is nothing to send.
         }
@@ -258,12 +276,12 @@ internal sealed class SocketLines(WebSocket socket) : Stream
 
     public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
 
-    private async ValueTask SendAsync(CancellationToken cancellationToken)
+    private async ValueTask SendAsync()
     {
         try
         {
             await socket
-                .SendAsync(_line.WrittenMemory, WebSocketMessageType.Text, endOfMessage: true, cancellationToken)
+                .SendAsync(_line.WrittenMemory, WebSocketMessageType.Text, endOfMessage: true, aborted)
                 .ConfigureAwait(false);
         }
         catch (WebSocketException gone)

@@ -83,7 +83,7 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
         finally
         {
             await input.CompleteAsync().ConfigureAwait(false);
-            await CompleteQuietlyAsync(output).ConfigureAwait(false);
+            await CloseQuietlyAsync(output, ssl).ConfigureAwait(false);
             connection.Transport = clear;
         }
     }
@@ -199,11 +199,16 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
         }
     }
 
-    private static async ValueTask CompleteQuietlyAsync(PipeWriter output)
+    /// <summary>
+    /// Ends the output with the alert close_notify (RFC 8446, 6.1). Without it, a client that reads to the end of the
+    /// connection cannot tell that the answer is whole. The transport sends the alert when it closes.
+    /// </summary>
+    private static async ValueTask CloseQuietlyAsync(PipeWriter output, SslStream ssl)
     {
         try
         {
             await output.CompleteAsync().ConfigureAwait(false);
+            await ssl.ShutdownAsync().ConfigureAwait(false);
         }
         catch (Exception gone)
             when (gone
