@@ -2,6 +2,22 @@ namespace KvStore.Ctl.Tests;
 
 public sealed class ProgressLineTests
 {
+    [Theory]
+    [InlineData("simple", true)]
+    [InlineData("table", true)]
+    [InlineData("json", false)]
+    [InlineData("fields", false)]
+    [InlineData("protobuf", false)]
+    public async Task Terminal_GetsEscapeSequences_OnlyWithAFormatForPeople(string format, bool isForPeople)
+    {
+        var run = new CtlRun { HasTerminal = true };
+        using var call = run.Parse("endpoint", "hashkv", "-w", format);
+
+        await call.Progress.InsertAsync("line");
+
+        run.Errors.Should().Be(isForPeople ? "\r\e[Kline" : "line");
+    }
+
     [Fact]
     public async Task WithoutATerminal_NothingIsWritten()
     {

@@ -47,8 +47,17 @@ internal static class Flag
     public static Option<long> Unsigned(string name, string standard, string usage) =>
         Of<long>(name, standard, usage, letter: null, GoNumbers.TryParseUnsigned);
 
-    public static Option<long> Size(string name, string standard, string usage) =>
-        Of<long>(name, standard, usage, letter: null, ByteSizes.TryParse);
+    /// <summary>A flag for a maximum size. Zero means no limit, and may be written as `limit list` prints it.</summary>
+    public static Option<long> SizeLimit(string name, string usage) =>
+        Of(name, "0", usage, letter: null, static (string text, out long value, out string error) =>
+            ByteSizes.TryParse(ZeroIfUnlimited(text), out value, out error)
+        );
+
+    /// <summary>Like <see cref="SizeLimit"/>, for a plain number.</summary>
+    public static Option<long> CountLimit(string name, string usage) =>
+        Of(name, "0", usage, letter: null, static (string text, out long value, out string error) =>
+            GoNumbers.TryParseInt64(ZeroIfUnlimited(text), GoNumbers.RadixOfPrefix, out value, out error)
+        );
 
     public static Option<TimeSpan> Duration(string name, string standard, string usage) =>
         Of<TimeSpan>(name, standard, usage, letter: null, GoNumbers.TryParseDuration);
@@ -98,6 +107,8 @@ internal static class Flag
         error = "";
         return true;
     }
+
+    private static string ZeroIfUnlimited(string text) => text == "unlimited" ? "0" : text;
 
     private static Option<T> Of<T>(string name, string standard, string usage, char? letter, Reader<T> read)
     {

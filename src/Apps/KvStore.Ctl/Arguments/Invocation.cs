@@ -39,7 +39,13 @@ internal sealed class Invocation : IDisposable
 
     public CtlCommand Command => (CtlCommand)Line.CommandResult.Command;
 
-    public ProgressLine Progress => new(Errors, Environment.HasTerminal, Environment.Time);
+    /// <summary>
+    /// Whether a person watches the command. A program that asks for a format such as JSON may read it from a terminal,
+    /// where standard error is mixed in.
+    /// </summary>
+    public bool ShowsProgress => Environment.HasTerminal && Line.GetValue<string>("--write-out") is "simple" or "table";
+
+    public ProgressLine Progress => new(Errors, ShowsProgress, Environment.Time);
 
     public KvClientOptions ClientOptions => _options ??= Describe();
 

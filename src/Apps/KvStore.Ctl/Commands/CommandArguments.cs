@@ -8,9 +8,21 @@ namespace KvStore.Ctl;
 internal static class Ids
 {
     public static long Lease(string text) =>
-        GoNumbers.TryParseInt64(text, 16, out var id, out var error)
+        TryParseLease(text, out var id, out var error)
             ? id
             : throw new CtlException(ExitCode.BadArguments, $"bad lease ID arg ({error}), expecting ID in Hex");
+
+    /// <summary>
+    /// Parses a lease ID. A client may choose a negative ID, which etcdctl prints with a minus sign, and kvctl as its
+    /// 64 bits. Both forms are accepted.
+    /// </summary>
+    public static bool TryParseLease(string text, out long id, out string error)
+    {
+        if (!GoNumbers.TryParseHexUInt64(text, out var bits, out error))
+            return GoNumbers.TryParseInt64(text, 16, out id, out error);
+        id = unchecked((long)bits);
+        return true;
+    }
 
     public static ulong Member(string text) =>
         GoNumbers.TryParseHexUInt64(text, out var id, out var error)

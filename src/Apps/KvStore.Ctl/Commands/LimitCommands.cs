@@ -23,18 +23,16 @@ internal static class LimitCommands
                 {
                     Flags = static () =>
                         [
-                            Flag.Size(
+                            Flag.SizeLimit(
                                 Bytes,
-                                "0",
                                 "Maximum size of the keys and their latest values, such as 512MB or 2GiB (0: unlimited)"
                             ),
-                            Flag.Size(
+                            Flag.SizeLimit(
                                 ByteRate,
-                                "0",
                                 "Maximum size of the keys and values that are put per second on each member, such as 1MB (0: unlimited)"
                             ),
-                            Flag.Integer(Keys, "0", "Maximum number of keys (0: unlimited)"),
-                            Flag.Integer(Rate, "0", "Maximum number of puts per second on each member (0: unlimited)"),
+                            Flag.CountLimit(Keys, "Maximum number of keys (0: unlimited)"),
+                            Flag.CountLimit(Rate, "Maximum number of puts per second on each member (0: unlimited)"),
                         ],
                     Run = SetAsync,
                 },

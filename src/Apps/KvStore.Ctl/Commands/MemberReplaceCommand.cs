@@ -42,7 +42,7 @@ internal static class MemberReplaceCommand
             );
         var urls = Urls(call.Arguments[1]);
         using var retrying = new RetryingClient(call, _retryTimeout);
-        using var progress = new ReplacementProgress(call.Errors, call.Environment.HasTerminal, call.Environment.Time);
+        using var progress = new ReplacementProgress(call.Errors, call.ShowsProgress, call.Environment.Time);
         var isAsked = false;
         while (true)
         {

@@ -38,7 +38,7 @@ internal static class PutCommand
             ignoreValue ? ByteString.Empty
             : arguments.Count > 1 ? GoText.ToBytes(arguments[1])
             : NotEmpty(readInput());
-        if (!GoNumbers.TryParseInt64(flags.GetRequiredValue<string>("--lease"), 16, out var lease, out var error))
+        if (!Ids.TryParseLease(flags.GetRequiredValue<string>("--lease"), out var lease, out var error))
             throw new CtlException(ExitCode.BadArguments, $"bad lease ID ({error}), expecting ID in Hex");
         return new PutRequest
         {

@@ -162,7 +162,7 @@ internal static class TxnCompare
                 break;
             case "lease":
                 compare.Target = Compare.Types.CompareTarget.Lease;
-                compare.Lease = GoNumbers.TryParseInt64(value, 16, out var lease, out _) ? lease : throw Invalid(line);
+                compare.Lease = Ids.TryParseLease(value, out var lease, out _) ? lease : throw Invalid(line);
                 break;
             default:
                 throw Malformed($"{line} (unknown target {target})");

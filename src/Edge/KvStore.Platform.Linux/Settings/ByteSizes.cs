@@ -27,7 +27,7 @@ public static class ByteSizes
         if (!decimal.TryParse(digits, NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out var number))
             return false;
         error = "the size is too large";
-        if (number > long.MaxValue / factor)
+        if (number > (decimal)long.MaxValue / factor)
             return false;
         // Rounded up, so that a small size does not become 0, which means unlimited.
         bytes = (long)decimal.Ceiling(number * factor);
@@ -43,6 +43,8 @@ public static class ByteSizes
             "M" => 1_000_000,
             "G" => 1_000_000_000,
             "T" => 1_000_000_000_000,
+            "P" => 1_000_000_000_000_000,
+            "E" => 1_000_000_000_000_000_000,
             "KI" => 1L << 10,
             "MI" => 1L << 20,
             "GI" => 1L << 30,
