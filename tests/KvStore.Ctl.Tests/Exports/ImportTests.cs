@@ -438,14 +438,14 @@ public sealed class ImportTests(OneMember member) : IClassFixture<OneMember>, ID
     }
 
     [Theory]
-    [InlineData("fifo", "a regular file")]
+    [InlineData("folder", "a regular file")]
     [InlineData("link", "a regular file")]
     [InlineData("missing/file", "does not exist")]
     public async Task Export_ToWhatCannotBeAFile_IsRefused(string name, string cause)
     {
         using var folder = new TestFolder();
-        (await ChildProcess.RunAsync("mkfifo", [folder.Combine("fifo")])).ExitCode.Should().Be(0);
-        File.CreateSymbolicLink(folder.Combine("link"), "fifo");
+        Directory.CreateDirectory(folder.Combine("folder"));
+        File.CreateSymbolicLink(folder.Combine("link"), "folder");
 
         var result = await RunAsync("", new StringWriter(), "export", "any/", "-o", folder.Combine(name));
 

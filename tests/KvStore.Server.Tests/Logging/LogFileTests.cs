@@ -99,6 +99,61 @@ public sealed class LogFileTests : IDisposable
         File.ReadAllText(_folder.Combine("a.log")).Should().Be("five\n");
     }
 
+    [Fact]
+    public void File_ThatIsEmptied_BeginsWithTheNextLine_AndIsNotRotatedEarly()
+    {
+        using var file = Open(new LogRotation { FileBytesMax = 8 });
+        Write(file, "one");
+        new FileStream(_folder.Combine("a.log"), FileMode.Truncate, FileAccess.Write, FileShare.ReadWrite).Dispose();
+        Write(file, "two", "six");
+        File.ReadAllText(_folder.Combine("a.log")).Should().Be("two\nsix\n");
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void File_ThatIsMoved_IsOpenedAgain(bool isReplaced)
+    {
+        using var file = Open(null);
+        Write(file, "one");
+        File.Move(_folder.Combine("a.log"), _folder.Combine("a.log.1"));
+        if (isReplaced)
+            File.WriteAllText(_folder.Combine("a.log"), "");
+        Write(file, "two");
+        File.ReadAllText(_folder.Combine("a.log.1")).Should().Be("one\n");
+        File.ReadAllText(_folder.Combine("a.log")).Should().Be("two\n");
+    }
+
+    [Fact]
+    public void File_WithTwoWriters_KeepsTheLinesOfBoth()
+    {
+        using var first = Open(null);
+        using var second = Open(null);
+        Write(first, "one");
+        Write(second, "two");
+        File.ReadAllText(_folder.Combine("a.log")).Should().Be("one\ntwo\n");
+    }
+
+    [Fact]
+    public void Link_Stays_AndItsTargetIsRotated()
+    {
+        File.CreateSymbolicLink(_folder.Combine("a.log"), "b.log");
+        using (var file = Open(new LogRotation { FileBytesMax = 4 }))
+            Write(file, "one", "two");
+        Names().Should().Equal("a.log", "b-2026-01-02T03-04-05.006.log", "b.log");
+        File.ReadAllText(_folder.Combine("a.log")).Should().Be("two\n");
+    }
+
+    [Fact]
+    public async Task Pipe_IsNeverRotated()
+    {
+        (await ChildProcess.RunAsync("mkfifo", [_folder.Combine("a.log")])).ExitCode.Should().Be(0);
+        var reading = ChildProcess.RunAsync("cat", [_folder.Combine("a.log")]);
+        using (var file = Open(new LogRotation { FileBytesMax = 4 }))
+            Write(file, "one", "two");
+        (await reading).Output.Should().Be("one\ntwo\n");
+    }
+
     private LogFile Open(LogRotation? rotation) => new(_folder.Combine("a.log"), new MessageAlone(), rotation, _clock);
 
     private string[] Names() =>

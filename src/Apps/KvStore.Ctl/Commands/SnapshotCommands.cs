@@ -1,4 +1,5 @@
 using KvStore.Node;
+using KvStore.Platform.Linux;
 
 namespace KvStore.Ctl;
 
@@ -108,19 +109,15 @@ internal static class SnapshotCommands
         using var limit = call.Limited(
             call.Line.IsGiven("--command-timeout") ? GlobalFlags.CommandTimeout(call.Line) : Timeout.InfiniteTimeSpan
         );
+        var target = GoText.ToUnicode(call.Arguments[0]);
         var version = "";
         try
         {
-            version = await SnapshotDownload.SaveAsync(
-                call.Client,
-                GoText.ToUnicode(call.Arguments[0]),
-                call.Progress,
-                limit.Token
-            );
+            version = await SnapshotDownload.SaveAsync(call.Client, target, call.Progress, limit.Token);
         }
         catch (Exception failed) when (failed is DirectoryNotFoundException or UnauthorizedAccessException)
         {
-            var part = call.Arguments[0] + SnapshotDownload.Unfinished;
+            var part = call.Arguments[0] + (OutputFiles.IsStream(target) ? "" : SnapshotDownload.Unfinished);
             throw new CtlException(
                 ExitCode.Interrupted,
                 $"could not open {part} ({OsErrorText.Of("open", part, failed)})"
@@ -139,9 +136,11 @@ internal static class SnapshotCommands
             throw new CtlException(ExitCode.Interrupted, "context deadline exceeded");
         }
 
-        call.Output.Write($"Snapshot saved at {call.Arguments[0]}\n");
+        // These lines would damage a snapshot that goes to standard output.
+        var messages = OutputFiles.DescriptorOf(target) == OutputDescriptor.Output ? call.Errors : call.Output;
+        messages.Write($"Snapshot saved at {call.Arguments[0]}\n");
         if (version.Length > 0)
-            call.Output.Write($"Server version {GoText.Of(version)}\n");
+            messages.Write($"Server version {GoText.Of(version)}\n");
     }
 
     private static Task StatusAsync(Invocation call)

@@ -44,6 +44,7 @@ internal static class LocalMember
         if (!File.Exists(path))
             throw Outcome.Refusal($"cannot read {path}; use sudo, or name the member's directory with --data-dir");
         var settings = new MemberSettings(EnvironmentFile.Read(path));
+        settings.WarnOfRelativePaths(call.Errors);
         return settings["ETCD_CONFIG_FILE"] is { } other
             ? throw Outcome.Refusal(
                 $"the member's settings are in {other}; name its directories with --data-dir and --wal-dir"

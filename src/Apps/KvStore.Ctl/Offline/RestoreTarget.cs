@@ -30,6 +30,8 @@ internal sealed class RestoreTarget
         var settings = new MemberSettings(EnvironmentFile.Read(path));
         settings.RefuseConfigFile(path);
         settings.RefuseForcedStart(path);
+        if (!_flags.IsGiven("--data-dir"))
+            settings.WarnOfRelativePaths(call.Errors);
         _fromFile["--name"] = settings.Name;
         _fromFile["--data-dir"] = settings.Directories.DataDirectory;
         _fromFile["--wal-dir"] = settings["ETCD_WAL_DIR"] is null ? null : settings.Directories.WalDirectory;

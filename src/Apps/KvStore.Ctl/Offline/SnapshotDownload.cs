@@ -1,11 +1,12 @@
 using System.Security.Cryptography;
 using KvStore.Client;
+using KvStore.Platform.Linux;
 
 namespace KvStore.Ctl;
 
 /// <summary>
 /// Writes a member's snapshot to a file. It writes to FILE.part first, and verifies the hash at the end of the
-/// snapshot. So FILE is always a complete snapshot.
+/// snapshot. So FILE is always a complete snapshot. A pipe or a device gets the bytes as they arrive.
 /// </summary>
 internal sealed class SnapshotDownload
 {
@@ -26,13 +27,14 @@ internal sealed class SnapshotDownload
     )
     {
         var download = new SnapshotDownload();
-        var writing = WholeFile.WriteAsync(target, target + Unfinished, file =>
-            download.WriteAsync(client, file, stopping)
-        );
+        Task<string> Write(Stream file) => download.WriteAsync(client, file, stopping);
+        var writing = OutputFiles.IsStream(target)
+            ? NamedStream.WriteAsync(target, Write, stopping)
+            : WholeFile.WriteAsync(target, target + Unfinished, Write);
         return await progress.WhileAsync(writing, download.Shown);
     }
 
-    private async Task<string> WriteAsync(KvClient client, FileStream file, CancellationToken stopping)
+    private async Task<string> WriteAsync(KvClient client, Stream file, CancellationToken stopping)
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         var version = "";
@@ -43,7 +45,7 @@ internal sealed class SnapshotDownload
             before = piece.Blob.Memory;
             version = piece.Version.Length > 0 ? piece.Version : version;
             await file.WriteAsync(before, stopping);
-            Volatile.Write(ref _arrived, (ulong)file.Position);
+            Volatile.Write(ref _arrived, _arrived + (ulong)before.Length);
             Volatile.Write(ref _remaining, piece.RemainingBytes);
         }
 

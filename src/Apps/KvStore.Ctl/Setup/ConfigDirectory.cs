@@ -102,7 +102,7 @@ internal sealed class ConfigDirectory : IDisposable
     {
         if (File.Exists(SettingsPath))
             SmallFiles.Replace(keptAs, Settings.Text, FileMode, Owner);
-        SmallFiles.Replace(SettingsPath, settings.Text, FileMode, Owner);
+        SmallFiles.Replace(FileNames.FollowLinks(SettingsPath), settings.Text, FileMode, Owner);
     }
 
     public void Dispose() => _lock?.Dispose();

@@ -9,8 +9,7 @@ internal sealed class MemberSettings(EnvironmentFile file)
 {
     public const string ForceVariable = "ETCD_FORCE_NEW_CLUSTER";
 
-    /// <summary>The WorkingDirectory of the systemd unit.</summary>
-    private const string Home = "/var/lib/kvstore";
+    private const string Home = ServicePaths.Home;
 
     public string Name => this["ETCD_NAME"] ?? "default";
 
@@ -54,6 +53,12 @@ internal sealed class MemberSettings(EnvironmentFile file)
             throw Outcome.Refusal(
                 $"{path} sets ETCD_CONFIG_FILE, so the member's settings are in {other}; this command works only with variables"
             );
+    }
+
+    public void WarnOfRelativePaths(TextWriter errors)
+    {
+        foreach (var warning in ServicePaths.Warnings(file.Values))
+            errors.Write(GoText.Of($"warning: {warning}\n"));
     }
 
     public void RefuseForcedStart(string path)

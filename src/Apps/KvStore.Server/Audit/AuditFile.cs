@@ -31,7 +31,7 @@ internal sealed class AuditFile : IAuditFile
             // SetLength rejects pipes and devices, from which a partly written line could not be removed.
             file.SetLength(file.Length);
             // Rotation must move the file, not a link to it.
-            _path = File.ResolveLinkTarget(_path, returnFinalTarget: true)?.FullName ?? _path;
+            _path = FileNames.FollowLinks(_path);
         }
         catch (Exception failure) when (IsFileError(failure))
         {
@@ -105,12 +105,14 @@ internal sealed class AuditFile : IAuditFile
         }
         catch
         {
-            file.SetLength(before);
+            // Another program may have emptied the file meanwhile.
+            file.SetLength(Math.Min(before, file.Length));
             throw;
         }
     }
 
-    private FileStream Open() => new(_path, LogFile.Private(FileMode.OpenOrCreate, FileAccess.ReadWrite));
+    private FileStream Open() =>
+        OutputFiles.OpenAppending(_path, LogFile.Private(FileMode.OpenOrCreate, FileAccess.ReadWrite));
 
     private void Rotate()
     {

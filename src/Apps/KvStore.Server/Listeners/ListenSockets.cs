@@ -69,7 +69,8 @@ internal sealed class ListenSockets(bool sharesPorts, AnyAddress anyAddress) : I
     {
         try
         {
-            return new UnixDomainSocketEndPoint(Path.GetFullPath(endpoint.SocketPath));
+            // A relative path stays relative, because the full path may be too long for a socket's address.
+            return new UnixDomainSocketEndPoint(endpoint.SocketPath);
         }
         catch (ArgumentOutOfRangeException exception)
         {

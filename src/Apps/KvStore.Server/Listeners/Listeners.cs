@@ -202,7 +202,7 @@ internal static class Listeners
         }
 
         if (endpoint.IsUnix)
-            kestrel.ListenUnixSocket(Path.GetFullPath(endpoint.SocketPath), Use);
+            kestrel.Listen(new UnixDomainSocketEndPoint(endpoint.SocketPath), Use);
         else if (endpoint.Host == "localhost")
             kestrel.ListenLocalhost(endpoint.Port, Use);
         else

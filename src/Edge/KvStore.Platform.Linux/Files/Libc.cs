@@ -99,6 +99,17 @@ internal static class Libc
     [DllImport("libc", EntryPoint = "fcntl")]
     public static extern int Control(int descriptor, int command);
 
+    /// <summary>fcntl(2), for commands whose argument is a number.</summary>
+    [DllImport("libc", EntryPoint = "fcntl", SetLastError = true)]
+    public static extern int Control(SafeFileHandle file, int command, int argument);
+
+    [DllImport("libc", EntryPoint = "setenv")]
+    public static extern int SetVariable(
+        [MarshalAs(UnmanagedType.LPUTF8Str)] string name,
+        [MarshalAs(UnmanagedType.LPUTF8Str)] string value,
+        int overwrite
+    );
+
     /// <summary>signal(2). The handler 0 restores the default action; 1 ignores the signal.</summary>
     [DllImport("libc", EntryPoint = "signal")]
     public static extern nint SetSignal(int signal, nint handler);
@@ -135,6 +146,21 @@ internal static class Libc
             MemoryMarshal.Read<uint>(facts[DeviceMajorAt..]),
             MemoryMarshal.Read<uint>(facts[DeviceMinorAt..])
         );
+    }
+
+    /// <summary>Whether a path leads to an open file: both have the same inode on the same device.</summary>
+    public static bool IsSameFile(SafeFileHandle file, string path)
+    {
+        const uint WantInode = 0x100;
+        const int InodeAt = 32;
+        Span<byte> opened = stackalloc byte[FileFactsBytes];
+        Span<byte> named = stackalloc byte[FileFactsBytes];
+        return FileFacts(file, "", OfDescriptor, WantInode, ref MemoryMarshal.GetReference(opened)) == 0
+            && PathFacts(CurrentDirectory, path, 0, WantInode, ref MemoryMarshal.GetReference(named)) == 0
+            && Identity(opened) == Identity(named);
+
+        static (ulong Inode, ulong Device) Identity(ReadOnlySpan<byte> facts) =>
+            (MemoryMarshal.Read<ulong>(facts[InodeAt..]), MemoryMarshal.Read<ulong>(facts[DeviceMajorAt..]));
     }
 
     /// <summary>The user and group of a file; null with the error in errno.</summary>

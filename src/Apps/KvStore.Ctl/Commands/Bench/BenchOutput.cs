@@ -5,6 +5,7 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using KvStore.Load;
+using KvStore.Platform.Linux;
 
 namespace KvStore.Ctl;
 
@@ -16,7 +17,7 @@ internal sealed class BenchOutput : IDisposable
 {
     private readonly Invocation _call;
     private readonly bool _isJson;
-    private readonly FileStream? _reportPipe;
+    private readonly Stream? _reportPipe;
 
     private BenchOutput(Invocation call)
     {
@@ -83,8 +84,10 @@ internal sealed class BenchOutput : IDisposable
     /// Throws if the file is not writable. Leaves no change or new file, because the run may still fail. A pipe is
     /// returned open, because closing it would end its reader.
     /// </summary>
-    private static FileStream? CheckWritable(string file)
+    private static Stream? CheckWritable(string file)
     {
+        if (OutputFiles.IsStream(file))
+            return NamedStream.Open(file);
         var isThere = File.Exists(file);
         var opened = File.Open(file, FileMode.OpenOrCreate, FileAccess.Write, FileShare.ReadWrite);
         if (!opened.CanSeek)

@@ -63,9 +63,15 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
 
     private static Task<string> ExportToFileAsync(Invocation call, ByteString prefix, string path)
     {
-        // The final rename would replace a device, or the snapshot that is being read.
-        if (path.Length == 0 || FileNames.IsIrregular(path) || Path.GetDirectoryName(Path.GetFullPath(path)) == "/dev")
-            throw new CtlException(ExitCode.BadArguments, "--output needs the name of a regular file");
+        if (path.Length == 0 || Directory.Exists(path))
+            throw new CtlException(
+                ExitCode.BadArguments,
+                "--output needs the name of a regular file, a pipe or a device"
+            );
+        if (OutputFiles.DescriptorOf(path) == OutputDescriptor.Output)
+            return new ExportCommand(call, prefix, call.Output).ExportAsync();
+        if (OutputFiles.IsStream(path))
+            return NamedStream.WriteAsync(path, stream => ExportToStreamAsync(call, prefix, stream), call.Stopping);
         var target = FileNames.FollowLinks(path);
         if (Path.GetDirectoryName(target) is { } folder && !Directory.Exists(folder))
             throw new DirectoryNotFoundException($"the folder of --output does not exist: {folder}");
@@ -85,6 +91,12 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
                 );
             return summary;
         });
+    }
+
+    private static async Task<string> ExportToStreamAsync(Invocation call, ByteString prefix, Stream stream)
+    {
+        await using var text = new StreamWriter(stream, Encoding.Latin1, leaveOpen: true);
+        return await new ExportCommand(call, prefix, text).ExportAsync();
     }
 
     private static void RequireSource(ParseResult flags, string source, params string[] dependents)

@@ -1,0 +1,33 @@
+using KvStore.Platform.Linux;
+
+namespace KvStore.Ctl;
+
+/// <summary>Writes to a pipe, a device or a descriptor that the user has named in place of a file.</summary>
+internal static class NamedStream
+{
+    /// <summary>
+    /// Opens the path, and runs <paramref name="write"/>. A pipe without a reader blocks its writer's thread, so a
+    /// cancellation abandons that thread.
+    /// </summary>
+    public static Task<T> WriteAsync<T>(string path, Func<Stream, Task<T>> write, CancellationToken stopping)
+    {
+        return Task.Run(OpenAndWriteAsync, stopping).WaitAsync(stopping);
+
+        async Task<T> OpenAndWriteAsync()
+        {
+            await using var stream = Open(path);
+            return await write(stream);
+        }
+    }
+
+    /// <summary>Opens a path for which <see cref="OutputFiles.IsStream"/> is true.</summary>
+    public static Stream Open(string path)
+    {
+        if (OutputFiles.DescriptorOf(path) is not { } descriptor)
+            return new FileStream(path, FileMode.Open, FileAccess.Write, FileShare.ReadWrite, bufferSize: 0);
+        // Use the descriptor itself. Opening its path would lose the position in a file, and fail for a socket.
+        return SystemCalls.IsGiven(descriptor)
+            ? OutputDescriptor.Open(descriptor, () => throw new IOException($"write {path}: broken pipe"))
+            : throw new IOException($"open {path}: bad file descriptor");
+    }
+}

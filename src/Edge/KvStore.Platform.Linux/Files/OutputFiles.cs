@@ -1,0 +1,58 @@
+using System.Globalization;
+using System.Runtime.InteropServices;
+
+namespace KvStore.Platform.Linux;
+
+/// <summary>
+/// The files that a user names for output. Such a file may be a pipe or a device, and other programs may empty or move
+/// it while it is open.
+/// </summary>
+public static class OutputFiles
+{
+    /// <summary>Linux follows at most this many links in one path.</summary>
+    private const int LinksMax = 40;
+
+    /// <summary>
+    /// Whether a path leads to a pipe, a device or one of this process's descriptors. Such a path must be written in
+    /// place, and never be renamed or replaced.
+    /// </summary>
+    public static bool IsStream(string path) =>
+        DescriptorOf(path) is not null || (FileNames.IsIrregular(path) && !Directory.Exists(path));
+
+    /// <summary>The descriptor that a path such as /dev/stdout or /dev/fd/3 stands for, or null.</summary>
+    public static int? DescriptorOf(string path)
+    {
+        if (!OperatingSystem.IsLinux() || path.Length == 0)
+            return null;
+        var file = new FileInfo(path);
+        for (var links = 0; links < LinksMax; links++)
+        {
+            if (file.DirectoryName is "/dev/fd" or "/proc/self/fd")
+                return int.TryParse(file.Name, CultureInfo.InvariantCulture, out var descriptor) ? descriptor : null;
+            if (file.LinkTarget is not { } target)
+                break;
+            file = new FileInfo(Path.Combine(file.DirectoryName!, target));
+        }
+
+        return null;
+    }
+
+    /// <summary>
+    /// Opens a file so that each write goes to its present end (O_APPEND). With <see cref="FileMode.Append"/>, .NET
+    /// seeks only once, and would leave zero bytes in a file that another program has emptied.
+    /// </summary>
+    public static FileStream OpenAppending(string path, FileStreamOptions options)
+    {
+        const int SetStatusFlags = 4; // F_SETFL
+        const int Append = 0x400; // O_APPEND
+        var file = new FileStream(path, options);
+        if (!file.CanSeek || Libc.Control(file.SafeFileHandle, SetStatusFlags, Append) == 0)
+            return file;
+        var error = Marshal.GetLastPInvokeErrorMessage();
+        file.Dispose();
+        throw new IOException($"append to {path}: {error}");
+    }
+
+    /// <summary>False if the open file was moved or deleted, so that the path no longer leads to it.</summary>
+    public static bool IsAt(FileStream file, string path) => Libc.IsSameFile(file.SafeFileHandle, path);
+}
