@@ -44,6 +44,7 @@ internal static class Program
             AskPassword = prompt => PasswordPrompt.Ask(prompt, errors, input),
             EndWithReader = () => OutputDescriptor.Attend(interruption.OnReaderGone),
             ListenForSignals = command => interruption.Listen(command.HoldsLock),
+            HideSystemAuthorities = ProcessVariables.HideSystemAuthorities,
             Terminating = interruption.Terminating,
         };
         var code = await RunAsync(GivenBytes.Arguments(arguments), environment, interruption.Stopping);
@@ -115,6 +116,8 @@ internal static class Program
             CommandChecks.Check(line, environment.Variables, hasFormatFlag);
             SystemLimits.CheckLibrary(line);
             var needsCluster = command.NeedsCluster && !command.FileFlags.Any(line.IsGiven);
+            if (SystemAuthorities.AreNeedless(line, needsCluster))
+                environment.HideSystemAuthorities();
             var discovered = needsCluster ? await MeetClusterAsync(line, environment, stopping) : null;
             using var call = new Invocation
             {

@@ -28,7 +28,9 @@ internal static class Program
             if (arguments is [CheckCommand.Word, .. var flags])
             {
                 var result = 0;
-                var printed = Print(output => result = CheckCommand.Run(flags, Environment(), output));
+                var printed = Print(output =>
+                    result = CheckCommand.Run(flags, Environment(), output, ProcessVariables.HideSystemAuthorities)
+                );
                 return Math.Max(printed, result);
             }
 
@@ -42,6 +44,8 @@ internal static class Program
             }
 
             var options = ServerOptionsReader.Read(Settings.Join(commandLine, Environment()));
+            if (ServerTrust.IsSelfContained(options))
+                ProcessVariables.HideSystemAuthorities();
             if (!RocksLibrary.TryLoad(out var failure))
                 throw new ConfigurationException(failure);
             var code = stop.Finish(await MemberProcess.RunAsync(options, stop));

@@ -35,4 +35,7 @@ public sealed record TlsClientOptions
     /// Called when changed files cannot be used and the old certificates stay in use. Any thread; must not throw.
     /// </summary>
     public Action<Exception>? OnUnreadable { get; init; }
+
+    /// <summary>The files above, if the program has loaded them already. Copies of these options share them.</summary>
+    internal TlsMaterialSource? Loaded { get; init; }
 }

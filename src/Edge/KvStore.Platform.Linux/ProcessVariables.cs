@@ -23,6 +23,23 @@ public static class ProcessVariables
             );
     }
 
+    /// <summary>
+    /// Makes the system's CAs look empty to this process, for good. Call it before the first use of TLS. Programs that
+    /// this process starts still get the original variables.
+    /// </summary>
+    public static void HideSystemAuthorities()
+    {
+        if (!OperatingSystem.IsLinux())
+            return;
+        foreach (var name in (string[])["SSL_CERT_FILE", "SSL_CERT_DIR"])
+        {
+            // At the first change, .NET copies the environment, and passes that copy to children. Its TLS reads the
+            // C library's environment instead.
+            Environment.SetEnvironmentVariable(name, Environment.GetEnvironmentVariable(name));
+            _ = Libc.SetVariable(name, "/dev/null", overwrite: 1);
+        }
+    }
+
     /// <summary>Unsets TERM. Otherwise .NET writes an escape sequence for the keypad before the first line.</summary>
     public static void ForgetTerminal() => Environment.SetEnvironmentVariable("TERM", null);
 }

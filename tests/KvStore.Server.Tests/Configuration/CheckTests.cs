@@ -176,7 +176,8 @@ public sealed class CheckTests : IDisposable
         var code = CheckCommand.Run(
             ["--env-file", _folder.Combine("env")],
             new Dictionary<string, string> { ["ETCD_NAME"] = "shell" },
-            output
+            output,
+            hideSystemAuthorities: static () => { }
         );
         return (code, output.ToString());
     }

@@ -15,8 +15,28 @@ internal static class CertificateFiles
     /// </summary>
     private const int BytesMax = 64 << 20;
 
+    /// <summary>Loads the files once for all connections of a command.</summary>
+    public static TlsMaterialSource Load(TlsFiles files)
+    {
+        // Reading each file first gives an error that names it.
+        foreach (var file in new[] { files.CertificateFile, files.KeyFile }.OfType<string>())
+            Read(file);
+        if (files.CaFile is { } authorities)
+            MustBeAuthorities(authorities);
+        try
+        {
+            var source = new TlsMaterialSource(files);
+            source.Current();
+            return source;
+        }
+        catch (InvalidDataException unusable)
+        {
+            throw Unusable(unusable.Message);
+        }
+    }
+
     /// <summary>Checks that the file contains at least one certificate, and only valid ones.</summary>
-    public static void MustBeAuthorities(string file)
+    private static void MustBeAuthorities(string file)
     {
         try
         {
@@ -26,21 +46,6 @@ internal static class CertificateFiles
         catch (CryptographicException)
         {
             throw Unusable($"x509: malformed certificate in {file}");
-        }
-    }
-
-    public static void MustBeAPair(string certificateFile, string keyFile)
-    {
-        // Reading each file first gives an error that names it.
-        Read(certificateFile);
-        Read(keyFile);
-        try
-        {
-            CertificatePair.Load(certificateFile, keyFile);
-        }
-        catch (InvalidDataException unusable)
-        {
-            throw Unusable(unusable.Message);
         }
     }
 

@@ -37,6 +37,9 @@ internal sealed record CtlEnvironment
     /// <summary>Installs the signal handlers. Called once, before the command runs.</summary>
     public Action<CtlCommand> ListenForSignals { get; init; } = static _ => { };
 
+    /// <inheritdoc cref="ProcessVariables.HideSystemAuthorities"/>
+    public Action HideSystemAuthorities { get; init; } = static () => { };
+
     /// <inheritdoc cref="Interruption.Terminating"/>
     public CancellationToken Terminating { get; init; }
 

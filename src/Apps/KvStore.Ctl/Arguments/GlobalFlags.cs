@@ -208,19 +208,17 @@ internal static class GlobalFlags
                 ExitCode.BadArguments,
                 $"KeyFile and CertFile must both be present[key: {words.Key}, cert: {words.Certificate}]"
             );
-        if (words.Certificate.Length > 0)
-            CertificateFiles.MustBeAPair(GoText.ToUnicode(words.Certificate), GoText.ToUnicode(words.Key));
-        if (words.CaFile.Length > 0)
-            CertificateFiles.MustBeAuthorities(GoText.ToUnicode(words.CaFile));
         var usesTls =
             skipsVerification || domain is not null || !words.IsInsecure || files.Any(file => file.Length > 0);
         if (!usesTls)
             return null;
+        var given = new Grpc.TlsFiles(File(words.Certificate), File(words.Key), File(words.CaFile), CrlFile: null);
         return new TlsClientOptions
         {
-            CaFile = File(words.CaFile),
-            CertificateFile = File(words.Certificate),
-            KeyFile = File(words.Key),
+            CaFile = given.CaFile,
+            CertificateFile = given.CertificateFile,
+            KeyFile = given.KeyFile,
+            Loaded = CertificateFiles.Load(given),
             ServerName = domain,
             InsecureSkipVerify = skipsVerification,
         };

@@ -28,7 +28,12 @@ internal static class CheckCommand
         );
     }
 
-    public static int Run(IReadOnlyList<string> words, IReadOnlyDictionary<string, string> variables, TextWriter output)
+    public static int Run(
+        IReadOnlyList<string> words,
+        IReadOnlyDictionary<string, string> variables,
+        TextWriter output,
+        Action hideSystemAuthorities
+    )
     {
         var flags = words.ToList();
         var file = Take(flags, FileFlag);
@@ -51,11 +56,12 @@ internal static class CheckCommand
             var given = file is null ? variables : ReadVariables(file, report);
             if (user is not null)
                 SwitchToUser(user);
-            result = Check(
-                ServerOptionsReader.Read(Settings.Join(commandLine, given)),
-                isService: file is not null && user is not null,
-                report
-            );
+            foreach (var warning in file is null ? [] : ServicePaths.Warnings(given))
+                report.Warn(warning);
+            var options = ServerOptionsReader.Read(Settings.Join(commandLine, given));
+            if (ServerTrust.IsSelfContained(options))
+                hideSystemAuthorities();
+            result = Check(options, isService: file is not null && user is not null, report);
         });
         foreach (var line in report.Lines)
             output.WriteLine(line);

@@ -22,6 +22,8 @@ internal sealed class GatewayCommand : IProxyCommand
 
     public ServerOptions Hosting { get; } = ProxyProcess.ReadAsMember([]);
 
+    public bool HasOwnTrust => _line.FileOf(TrustedCaFile) is not null;
+
     private bool VerifiesEndpoints => _addresses.UsesDns && !_line.Get(Addresses.InsecureDiscovery);
 
     public async Task RunAsync(ILogger logger, Action onReady, CancellationToken stop)

@@ -35,6 +35,11 @@ internal sealed class GrpcProxyCommand : IProxyCommand
 
     public ServerOptions Hosting { get; }
 
+    public bool HasOwnTrust =>
+        _line.FileOf(CaCert) is { } caFile
+        && Grpc.OwnChain.IsComplete(_line.FileOf(Cert) ?? "", caFile)
+        && ServerTrust.HasWholeChain(Hosting.ClientTls);
+
     public async Task RunAsync(ILogger logger, Action onReady, CancellationToken stop) =>
         await ServeAsync(await PrepareAsync(logger, stop), logger, onReady, stop);
 

@@ -1,3 +1,4 @@
+using KvStore.Platform.Linux;
 using Serilog;
 
 namespace KvStore.Server;
@@ -7,6 +8,9 @@ internal interface IProxyCommand
 {
     /// <summary>The settings that the proxy shares with a member: log, listeners and their TLS.</summary>
     ServerOptions Hosting { get; }
+
+    /// <summary>Whether the given files are enough for all TLS, so that the system's CAs need not be read.</summary>
+    bool HasOwnTrust { get; }
 
     /// <summary>Serves until <paramref name="stop"/>, and returns when the open calls have ended.</summary>
     /// <exception cref="StartException">The proxy cannot start.</exception>
@@ -31,6 +35,8 @@ internal static class ProxyProcess
                 $"{(line.Words is [var other, ..] ? $"unknown command \"{other}\"" : "the command is missing")}; run `kvstore {name} start`"
             );
         IProxyCommand command = name == Gateway ? new GatewayCommand(line) : new GrpcProxyCommand(line);
+        if (command.HasOwnTrust)
+            ProcessVariables.HideSystemAuthorities();
         var logger = stop.OpenLog(command.Hosting);
         foreach (var warning in line.Warnings)
             logger.Warn(warning);

@@ -20,10 +20,11 @@ internal sealed class TlsClientHandshake(EndpointName name, TlsClientOptions opt
     /// </summary>
     private static readonly ConditionalWeakTable<TlsClientOptions, TlsMaterialSource> _sources = [];
 
-    private readonly TlsMaterialSource _source = _sources.GetValue(options, static tls => new TlsMaterialSource(
-        new TlsFiles(tls.CertificateFile, tls.KeyFile, tls.CaFile, tls.CrlFile),
-        tls.OnUnreadable
-    ));
+    private readonly TlsMaterialSource _source = options.Loaded
+        ?? _sources.GetValue(options, static tls => new TlsMaterialSource(
+            new TlsFiles(tls.CertificateFile, tls.KeyFile, tls.CaFile, tls.CrlFile),
+            tls.OnUnreadable
+        ));
 
     /// <summary>The certificates in use. Throws <see cref="DialException"/> if they could never be read.</summary>
     public async ValueTask<TlsMaterial> ReadFilesAsync(CancellationToken cancellationToken)

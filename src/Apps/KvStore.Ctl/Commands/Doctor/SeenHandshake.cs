@@ -29,9 +29,8 @@ internal sealed record SeenHandshake(DateTimeOffset Expires, bool RequiresCertif
         var isAsked = false;
         try
         {
-            var files = new TlsMaterialSource(
-                new TlsFiles(tls?.CertificateFile, tls?.KeyFile, CaFile: null, CrlFile: null)
-            );
+            var files = tls?.Loaded
+                ?? new TlsMaterialSource(new TlsFiles(tls?.CertificateFile, tls?.KeyFile, CaFile: null, CrlFile: null));
             var own = (await files.CurrentAsync(cancellation)).Certificate;
             using var socket = name.SocketPath is null
                 ? new Socket(SocketType.Stream, ProtocolType.Tcp)
