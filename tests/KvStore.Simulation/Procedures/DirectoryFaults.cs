@@ -55,7 +55,7 @@ internal sealed class DirectoryFaults(ProcedureRun run, MemberAdditions addition
         var cluster = member.Cluster;
         var voters = cluster.Listed.Where(static listed => !listed.IsLearner);
         var machines = run.Machines.Where(machine => voters.Any(voter => machine.IsAt(voter.PeerUrls)));
-        var reports = machines.Select(static machine => machine.Member?.Report()).ToList();
+        var reports = machines.Select(static machine => machine.Server?.Report()).ToList();
         if (reports.Contains(null))
             World.Fail($"the fence of {member} falls while a voter is silent");
         else if (reports.Count(report => report!.LastIndex < cluster.Applied.Value) > reports.Count / 2)

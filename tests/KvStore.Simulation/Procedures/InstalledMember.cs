@@ -1,7 +1,6 @@
 using KvStore.Node;
 using KvStore.Platform;
 using KvStore.Primitives;
-using KvStore.Protocol.Starts;
 using KvStore.StateMachine;
 
 namespace KvStore.Simulation;
@@ -11,15 +10,18 @@ namespace KvStore.Simulation;
 /// process that has crashed, or has exited because it was given a wrong directory. A member that exits on its correct
 /// directory stays down.
 /// </summary>
-internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
+internal sealed class InstalledMember : IServerHost
 {
     /// <summary>Hashing the state after each entry would take most of the run's processor time.</summary>
     private const ulong HashedEvery = 8;
 
     private readonly ProcedureRun _run;
     private readonly BootstrapPlan _plan;
-    private SimulatedStart? _waiting;
-    private FencedLog? _fenced;
+    private SimulatedServer? _server;
+
+    /// <summary>The last server that has taken part. It may have ended.</summary>
+    private SimulatedServer? _lastUp;
+    private LeaderClaim? _claim;
     private bool _isSwitchedOff;
 
     /// <summary>Installs the member, and destroys the machine's previous data.</summary>
@@ -63,11 +65,11 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
 
     public SimulatedProcess? Process { get; private set; }
 
-    public KvNode? Node { get; private set; }
+    public KvNode? Node => _lastUp?.Node;
 
-    public PeerStreams? Streams { get; private set; }
+    public PeerStreams? Streams => _lastUp?.Streams;
 
-    public SimulatedGate? Gate { get; private set; }
+    public SimulatedGate? Gate => _lastUp?.Gate;
 
     /// <summary>The status of the running process, or the last one of an earlier process.</summary>
     public NodeStatus? Status => Node?.Status;
@@ -77,7 +79,10 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
 
     public bool IsInstalled => Machine.Member == this;
 
-    public bool IsUp => Process is { IsAlive: true } && Streams?.Process == Process;
+    public bool IsUp => _server is { IsUp: true };
+
+    /// <summary>That no member has a higher term stands in for the confirmation by a majority.</summary>
+    public bool IsConfirmedLeader => !Cluster.Remaining.Any(other => other.Status?.Term > Status!.Term);
 
     public bool HasExited { get; private set; }
 
@@ -90,6 +95,14 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
         };
 
     private SimulatedWorld World => _run.World;
+
+    private InitialState State =>
+        (_run.Directories?.IsAuto, IsFounder) switch
+        {
+            (true, _) => InitialState.Auto,
+            (_, true) => InitialState.New,
+            _ => InitialState.Existing,
+        };
 
     public void Start()
     {
@@ -152,24 +165,6 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
             Process!.Run(() => node.TryAsk(_run.Expect(onReply), request));
     }
 
-    /// <summary>
-    /// Returns what this member reports about itself to a starting peer, or null if the member does not answer.
-    /// </summary>
-    public MemberReport? Report()
-    {
-        if (!IsUp)
-            return _fenced?.Report ?? _waiting?.Report();
-        var status = Status!;
-        var report = Gate!.Report();
-        // A leader reports that it leads only if no member has a higher term. This stands in for confirmation by a
-        // majority.
-        report.Leads = status.IsLeader && !Cluster.Remaining.Any(other => other.Status?.Term > status.Term);
-        var active = status.Peers.Where(static peer => peer.RecentlyActive).Select(static peer => peer.Member.Value);
-        if (report.Leads)
-            report.Active.AddRange(active.Append(Id.Value));
-        return report;
-    }
-
     public void Complete(RequestId request, in Reply reply) => _run.OnReply(request, reply);
 
     public void Prolong(RequestId request)
@@ -200,33 +195,23 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
 
     public override string ToString() => $"{Role} {Id} on {Machine.Name} of {Cluster.Name}";
 
-    /// <summary>Starts the node with the same steps as the real server, in the same order.</summary>
-    private void StartIn(SimulatedProcess process)
-    {
-        if (MemberData.HasLog(Data.Disk, _run.Options))
-            Open(process, _plan.IsFounder ? _plan : BootstrapPlan.Restart);
-        else if (_run.HasDirectoryFaults)
-            StartEmpty(process, new SimulatedStart(_run, this, _plan));
-        else
-            Open(process, _plan);
-    }
+    public IChangeObserver? ObserveChanges() => _run.Archive?.Observe(this, Process!);
 
-    private void StartEmpty(SimulatedProcess process, SimulatedStart start)
+    public void OnEmptyDecision(StartDecision decision, IReadOnlyList<AskedPeer> peers)
     {
-        _waiting = null;
-        var decision = start.Decide();
+        World.Sometimes($"state {State}: {decision.GetType().Name}");
         switch (decision)
         {
             case StartDecision.Start { Plan: var plan } when plan.Self != Id || plan.Cluster != _plan.Cluster:
                 World.Fail($"{this} starts as member {plan.Self} of cluster {plan.Cluster}");
                 return;
-            case StartDecision.Start { Plan: var plan }:
-                Open(process, plan);
-                return;
-            case StartDecision.Refuse refusal:
-                Exit(refusal.Reason);
+            case StartDecision.Start or StartDecision.Refuse:
                 return;
             case StartDecision.Replace when Wrong is not null && _run.Directories!.TryAddAgain(this):
+                return;
+            // The operator keeps --initial-cluster of a joining member equal to the member list, by a restart.
+            case StartDecision.Wait when !IsFounder:
+                Kill();
                 return;
             case StartDecision.Wait wait:
                 World.Note($"{this} waits: {wait.Reason}");
@@ -235,53 +220,18 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
 
         if (decision.Fence is { } fence && Wrong is { } wrong)
             CountRefusal(wrong, fence.Reason);
-        _waiting = start;
-        process.After(_run.Options.ElectionTimeout / 2, () => StartEmpty(process, start));
     }
 
-    private void Open(SimulatedProcess process, BootstrapPlan plan)
+    public void OnFencedDecision(StartDecision decision, IReadOnlyList<AskedPeer> peers)
     {
-        var marker = new ForceMarker(Data.Disk, _run.Options);
-        var options = _run.Options with { Name = Machine.Name, ForcesNewCluster = HasForceFlag && !marker.IsSpent };
-        var claim = new LeaderClaim(World, this, options);
-        var streams = new PeerStreams(_run, this, process, claim);
-        var platform = new NodePlatform
+        switch (decision)
         {
-            Files = Data.Disk,
-            Stores = Data.Stores,
-            Network = streams,
-            Lanes = new SimulatedLanes(process),
-            Replies = this,
-            Trace = this,
-            Changes = _run.Archive?.Observe(this, process),
-            Now = () => process.Now,
-            Seed = World.Chance.NextUInt64(),
-        };
-        try
-        {
-            var node = KvNode.Start(platform, options, plan);
-            void TakePart() => CheckOwner(process, node, then: () => Connect(node, options, streams, claim));
-            if (node.StartedFenced)
-                WaitBehindFence(process, node, TakePart);
-            else
-                TakePart();
-        }
-        catch (FencedException fenced)
-        {
-            Exit(fenced.Message);
-        }
-    }
-
-    private void WaitBehindFence(SimulatedProcess process, KvNode node, Action then)
-    {
-        switch (node.Status.HasReplayed ? JudgeFence(node) : null)
-        {
-            case StartDecision.Refuse refusal:
-                Exit(refusal.Reason);
-                break;
             // A copy is mounted only for seconds. Most of its waits are cut short, so that it restarts many times.
             case StartDecision.Wait wait when Wrong?.Kind == WrongKind.RolledBack && World.Chance.Chance(3, 4):
-                Exit(wait.Reason);
+                OnExit(wait.Reason);
+                break;
+            case StartDecision.Wait wait:
+                World.Note($"{this} waits: {wait.Reason}");
                 break;
             case StartDecision.Start when Wrong is { Kind: WrongKind.RolledBack or WrongKind.Wiped }:
                 _run.Directories!.CheckFallenFence(this);
@@ -290,89 +240,52 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
                 break;
             case StartDecision.Start:
                 World.Sometimes($"a fence fell: {Wrong?.Kind}");
-                _fenced = null;
-                then();
-                break;
-            default:
-                process.After(_run.Options.ElectionTimeout / 4, () => WaitBehindFence(process, node, then));
                 break;
         }
     }
 
-    private StartDecision JudgeFence(KvNode node)
-    {
-        _fenced ??= new DirectoryFence(Data.Disk, _run.Options).Open(node, World.Chance.Fork());
-        var decision = _fenced.Decide(SimulatedStart.Survey(_run, Machine, _fenced.Addresses), node.Now);
-        if (decision is StartDecision.Wait wait)
-            World.Note($"{this} waits: {wait.Reason}");
-        return decision;
-    }
-
-    private void CheckOwner(SimulatedProcess process, KvNode node, Action then)
-    {
-        var flags = new OwnFlags(Machine.Name, Machine.PeerUrls);
-        var directory = new DirectoryFence(Data.Disk, _run.Options);
-        if (!_run.HasDirectoryFaults)
-            then();
-        else if (!FenceRules.KnowsOwner(node.Status, flags))
-            process.After(_run.Options.TickInterval, () => CheckOwner(process, node, then));
-        else if (directory.JudgeOwner(node.Status, flags, AskOthers(node.Status.Members)) is { } fence)
-            Exit(fence.Reason);
-        else
-            then();
-    }
-
-    private List<AskedPeer> AskOthers(IReadOnlyCollection<Member> members) =>
-        SimulatedStart.Survey(_run, Machine, members.Select(static member => member.PeerUrls));
-
-    private void Connect(KvNode node, NodeOptions options, PeerStreams streams, LeaderClaim claim)
+    public void OnTakingPart()
     {
         if (Wrong is { MayRun: false, Kind: not WrongKind.Reverted })
             World.Fail($"{this} takes part with a directory that is {Wrong.Kind}, after {Wrong.Refusals} refusals");
-        var gate = new SimulatedGate(Data.Disk, options, node, World.Chance.Fork());
-        if (options.ForcesNewCluster)
-            new ForceMarker(Data.Disk, options).Spend();
-        Node = node;
-        Gate = gate;
-        Streams = streams;
-        Cluster.Learn(node.Status);
-        streams.Start(node, gate);
+        _lastUp = _server;
+        _claim = new LeaderClaim(World, this, _run.Options);
+        Cluster.Learn(Status!);
         _run.Archive?.Start(this);
-        using (var view = node.OpenView())
-            Reached = view.Current > Reached ? view.Current : Reached;
-        TickLater(streams.Process, gate, claim);
-    }
-
-    private void TickLater(SimulatedProcess process, SimulatedGate gate, LeaderClaim claim) =>
-        process.After(_run.Options.TickInterval, () =>
-        {
-            var node = Node!;
-            node.Tick(process.Now);
-            gate.OnTick(process.Now);
-            Streams!.OnTick();
-            claim.OnTick(node.Status);
-            Cluster.Learn(node.Status);
-            Cluster.LearnHistory(this, gate.History);
-            _run.Archive?.OnTick(this);
-            if (MustNotVote && node.Status.IsVoter)
-                World.Fail($"{this} was meant to be a read replica");
-            if (gate.ReasonToExit is { } reason)
-                Exit(reason);
-            else
-                TickLater(process, gate, claim);
-        });
-
-    private void OnApplied(LogIndex index)
-    {
         using var view = Node!.OpenView();
-        if (view.Current > Reached)
-            Reached = view.Current;
-        if (index.Value % HashedEvery == 0)
-            Cluster.States.OnApplied(Id, index, view);
-        Cluster.States.OnDigest(Id, Node.Applied.Digest);
+        Reached = view.Current > Reached ? view.Current : Reached;
     }
 
-    private void Exit(string reason)
+    public void OnHandshake(SimulatedServer sender, PeerRefusal answer)
+    {
+        var isForeign = ((InstalledMember)sender.Host).Cluster != Cluster;
+        if (answer == PeerRefusal.None)
+        {
+            if (isForeign)
+                World.Fail($"{this} has admitted {sender.Host}");
+            return;
+        }
+
+        World.Note($"{Machine.Name} refuses {sender.Machine.Name}: {answer}");
+        World.Sometimes(
+            isForeign ? $"a member of another cluster was refused: {answer}" : "a member of the same cluster was refused"
+        );
+    }
+
+    public void OnFrameOfLeader(MemberId sender) => _claim!.OnFrameOfLeader(sender);
+
+    public void OnTick()
+    {
+        var status = Status!;
+        _claim!.OnTick(status);
+        Cluster.Learn(status);
+        Cluster.LearnHistory(this, Gate!.History);
+        _run.Archive?.OnTick(this);
+        if (MustNotVote && status.IsVoter)
+            World.Fail($"{this} was meant to be a read replica");
+    }
+
+    public void OnExit(string reason)
     {
         if (Wrong is { } wrong)
         {
@@ -394,6 +307,41 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
         Kill();
     }
 
+    private void StartIn(SimulatedProcess process)
+    {
+        var isForced = HasForceFlag && !new ForceMarker(Data.Disk, _run.Options).IsSpent;
+        _server = new SimulatedServer
+        {
+            Host = this,
+            Datacenter = _run.Datacenter,
+            Machine = Machine,
+            Process = process,
+            Data = Data,
+            Options = _run.Options with { Name = Machine.Name, ForcesNewCluster = isForced },
+        };
+        var flags = new InitialFlags(State, IsFounder ? _plan : ListedCluster());
+        _server.Start(flags, _run.HasDirectoryFaults ? null : _plan);
+    }
+
+    /// <summary>The --initial-cluster of an added member: the current member list.</summary>
+    private BootstrapPlan ListedCluster()
+    {
+        var machines = _run.Machines.Where(machine =>
+            machine == Machine || Cluster.Listed.Any(other => machine.IsAt(other.PeerUrls))
+        );
+        return NewClusters.PlanOf([.. machines], replicas: [], ProcedureRun.FirstToken, Machine);
+    }
+
+    private void OnApplied(LogIndex index)
+    {
+        using var view = Node!.OpenView();
+        if (view.Current > Reached)
+            Reached = view.Current;
+        if (index.Value % HashedEvery == 0)
+            Cluster.States.OnApplied(Id, index, view);
+        Cluster.States.OnDigest(Id, Node.Applied.Digest);
+    }
+
     private void CountRefusal(WrongDirectory wrong, string reason)
     {
         World.Note($"{this} is refused: {reason}");
@@ -403,8 +351,6 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
 
     private void OnEnded(string why)
     {
-        _waiting = null;
-        _fenced = null;
         _run.OnCrash();
         World.Sometimes("a process ended: " + why.Split(':')[0]);
         World.Note($"{this} ended: {why}");

@@ -21,6 +21,9 @@ internal sealed class Machine(int number)
     /// <summary>The member whose data directory is on this machine; null if there is none.</summary>
     public InstalledMember? Member { get; set; }
 
+    /// <summary>The process that was started last on this machine, which may have ended.</summary>
+    public SimulatedServer? Server { get; set; }
+
     /// <summary>
     /// A wiped data directory that is marked as refused by the cluster; usually null. The next member that is added on
     /// this machine starts in it.

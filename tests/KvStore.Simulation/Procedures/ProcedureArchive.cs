@@ -126,7 +126,8 @@ internal sealed class ProcedureArchive
     private SimulatedArchiver? FindPeer(SimulatedArchiver asker, MemberId asked)
     {
         var machine = _run.Machines.First(machine => machine.Address == asker.Process.Member);
-        return machine.Member?.Streams?.ConnectedTo(asked) is { } peer ? _members[peer].Archiver : null;
+        var server = machine.Member?.Streams?.ServerAt(asked);
+        return server?.Host is InstalledMember peer ? _members[peer].Archiver : null;
     }
 
     private void BeginOutage()

@@ -55,6 +55,7 @@ public sealed class ProcedureRun
         Options = DrawOptions(World.Chance);
         Network = new SimulatedNetwork(World);
         Machines = [.. Enumerable.Range(1, Machine.Count).Select(static number => new Machine(number))];
+        Datacenter = new Datacenter(Network, Machines, CanTalk);
         _operator = new Operator(this);
         _writes = new UniqueWrites(this);
         Directories = hasDirectoryFaults ? new DirectoryFaults(this, _operator.Additions) : null;
@@ -72,6 +73,8 @@ public sealed class ProcedureRun
     internal SimulatedNetwork Network { get; }
 
     internal IReadOnlyList<Machine> Machines { get; }
+
+    internal Datacenter Datacenter { get; }
 
     /// <summary>Null unless the members have an archive.</summary>
     internal ProcedureArchive? Archive { get; }

@@ -5,7 +5,6 @@ using KvStore.PeerTransport;
 using KvStore.Platform;
 using KvStore.Platform.Linux;
 using KvStore.Primitives;
-using KvStore.Protocol.Commands;
 using KvStore.Protocol.Identities;
 using KvStore.Protocol.Starts;
 using Serilog;
@@ -14,42 +13,18 @@ namespace KvStore.Server;
 
 /// <summary>
 /// Rejects connections from peers that have lost data or belong to another history (a separate bootstrap or restore of
-/// the cluster), by the rules of <see cref="Acquaintances"/>. A separate thread stores the IDs learned from peers. A
+/// the cluster), by the rules of <see cref="PeerGate"/>. A separate thread stores the IDs learned from peers. A
 /// connecting peer waits only until the ID of its data directory and the ID of the history are stored. Thread-safe.
 /// </summary>
 internal sealed class HistoryGate : IPeerGate
 {
-    /// <summary>
-    /// The election timeouts after which a cluster that works has a leader again. An election takes up to two.
-    /// </summary>
-    private const int ElectionTimeoutsMax = 3;
-
-    /// <summary>
-    /// How often the peers' applied indexes are stored. On a busy cluster, each probe brings new ones.
-    /// </summary>
-    private static readonly TimeSpan _saveInterval = TimeSpan.FromSeconds(5);
-
-    /// <summary>
-    /// How often the ID of the cluster's history (its life since the last bootstrap or restore) is proposed again,
-    /// because a leader change may lose the proposal.
-    /// </summary>
-    private static readonly TimeSpan _proposeInterval = TimeSpan.FromSeconds(1);
-
     private readonly Lock _lock = new();
     private readonly IdentityFile _file;
     private readonly KvNode _node;
-    private readonly TimeSpan _electionMax;
     private readonly ILogger _logger;
-    private readonly Prng _prng = new(Entropy.NextSeed());
-    private readonly Acquaintances _known;
+    private readonly PeerGate _gate;
     private Task<bool> _saving = Task.FromResult(true);
-
-    // The values of Acquaintances.Changes in the last successful write, and in the last write that began.
-    private long _saved;
-    private long _attempted;
     private (ulong History, string? Text) _brief;
-    private Instant _saveDue;
-    private Instant _proposeDue;
     private volatile Fence? _fence;
 
     /// <summary>Reads the identity file, and rewrites it if this start changes it.</summary>
@@ -58,13 +33,9 @@ internal sealed class HistoryGate : IPeerGate
     {
         _file = file;
         _node = node;
-        _electionMax = ElectionTimeoutsMax * electionTimeout;
         Rivals = new RivalMembers(logger, TimeProvider.System);
         _logger = logger;
-        var stored = opened.IsNew ? null : file.Read();
-        _known = new Acquaintances(stored, opened, _prng) { HasKeys = node.Applied.RetainedBytes > 0 };
-        if (!_known.ToStore().Equals(stored))
-            file.Write(_known.ToStore());
+        _gate = new PeerGate(file, opened, node, electionTimeout, new Prng(Entropy.NextSeed()));
     }
 
     /// <summary>
@@ -74,28 +45,22 @@ internal sealed class HistoryGate : IPeerGate
 
     public RivalMembers Rivals { get; }
 
-    /// <summary>The result of <see cref="Acquaintances.RemovalOf"/> at the last tick or connection.</summary>
+    /// <summary>The result of <see cref="PeerGate.Removal"/> at the last tick or connection.</summary>
     public Removal Removal { get; private set; }
 
-    /// <summary>The value of <see cref="Acquaintances.History"/> at the last tick.</summary>
+    /// <summary>The value of <see cref="PeerGate.History"/> at the last tick.</summary>
     public ulong History { get; private set; }
 
-    /// <summary>
-    /// True if this member has no leader, and the cluster seems to go on without it: too many voters come from another
-    /// bootstrap or restore or refuse its data, or a member has gone on alone. Also true if this member is fenced. It
-    /// must then not serve its data as the cluster's.
-    /// </summary>
+    /// <inheritdoc cref="PeerGate.IsOutvoted"/>
     public bool IsOutvoted
     {
         get
         {
-            if (_node.IsHalted)
-                return true;
-            var status = _node.Status;
-            if (status.HasLeader)
+            // Each call of a client asks this, so the usual case takes no lock.
+            if (_node is { IsHalted: false, Status.HasLeader: true })
                 return false;
             lock (_lock)
-                return _known.IsOutvoted(status) || _known.IsLeftBehind(status, _node.Now, _electionMax);
+                return _gate.IsOutvoted;
         }
     }
 
@@ -105,18 +70,18 @@ internal sealed class HistoryGate : IPeerGate
         {
             lock (_lock)
             {
-                if (_brief.Text is null || _brief.History != _known.History)
-                    _brief = (_known.History, Encode(_known.IntroduceBriefly()));
+                if (_brief.Text is null || _brief.History != _gate.History)
+                    _brief = (_gate.History, Encode(_gate.IntroduceBriefly()));
                 return _brief.Text;
             }
         }
     }
 
-    /// <inheritdoc cref="Acquaintances.Report"/>
+    /// <inheritdoc cref="PeerGate.Report"/>
     public MemberReport Report(NodeStatus status)
     {
         lock (_lock)
-            return _known.Report(status);
+            return _gate.Report(status);
     }
 
     public string Introduce() => IntroduceWithState(isBrief: false);
@@ -126,7 +91,7 @@ internal sealed class HistoryGate : IPeerGate
         if (!TryDecode(from, introduction, out var peer))
             return Invalid;
         lock (_lock)
-            return Answer(_known.Judge(from, peer, _node.Status), from, peer);
+            return Answer(_gate.Judge(from, peer), from, peer);
     }
 
     public async ValueTask<PeerAnswer> AdmitAsync(
@@ -141,10 +106,8 @@ internal sealed class HistoryGate : IPeerGate
         long needed;
         lock (_lock)
         {
-            answer = _known.Fence is { } fence
-                ? PeerAnswer.Refuse(PeerRefusal.Other, fence.Reason)
-                : Answer(_known.Meet(from, peer, _node.Status), from, peer);
-            needed = _known.NeededFor(from);
+            answer = Answer(_gate.Meet(from, peer), from, peer);
+            needed = _gate.NeededFor(from);
             ActOnChanges();
         }
 
@@ -156,8 +119,6 @@ internal sealed class HistoryGate : IPeerGate
             return answer with { Introduction = IntroduceWithState(isBrief: true) };
         }
 
-        // Store the ID of the peer's data directory before admitting the peer. Otherwise this member could count its
-        // vote, crash, and forget which directory had voted.
         if (answer.IsOK && !await TrySaveAsync(needed, cancellationToken))
             return PeerAnswer.Fail(StatusCode.Unavailable, $"cannot write {_file.Path}");
         return answer;
@@ -172,27 +133,21 @@ internal sealed class HistoryGate : IPeerGate
         long changes;
         lock (_lock)
         {
-            if (!_known.TryFenceAsRemoved(_node.Status))
+            if (!_gate.TryFenceAsRemoved())
                 return false;
-            changes = _known.Changes;
+            changes = _gate.Changes;
         }
 
         await TrySaveAsync(changes, CancellationToken.None);
         return true;
     }
 
-    /// <inheritdoc/>
-    /// <remarks>
-    /// If no peer can connect to this member, these answers are its only way to learn that the peers reject its data.
-    /// </remarks>
     public void OnAnswer(MemberId peer, PeerAnswer answer)
     {
         var introduction = TryDecode(peer, answer.Introduction, out var decoded) ? decoded : null;
         lock (_lock)
         {
-            _known.OnAnswer(peer, answer.Refusal);
-            if (answer.Refusal == PeerRefusal.WrongDirectory && introduction is not null)
-                _known.JudgeAndFence(peer, introduction, _node.Status);
+            _gate.OnAnswer(peer, answer.Refusal, introduction);
             ActOnChanges();
         }
 
@@ -210,41 +165,32 @@ internal sealed class HistoryGate : IPeerGate
     /// </summary>
     public byte[]? OnTick(Instant now)
     {
-        var status = _node.Status;
         var historyBefore = History;
-        bool proposes;
+        byte[]? proposal;
         lock (_lock)
         {
-            _known.Update(status);
-            _known.HasKeys = _node.Applied.RetainedBytes > 0;
+            proposal = _gate.OnTick(now);
             ActOnChanges();
-            proposes = now >= _proposeDue && _known.MayProposeHistory(status);
-            History = _known.History;
+            History = _gate.History;
         }
 
         if (History != historyBefore)
             _logger.Info("the cluster's history has an ID", ("history-id", $"{History:x}"));
-        if (!proposes)
-            return null;
-        _proposeDue = now + _proposeInterval;
-        var proposed = new MemberAttributes { History = Acquaintances.NewId(_prng) };
-        return new Command { MemberAttributes = proposed }.ToByteArray();
+        return proposal;
     }
 
     private static PeerAnswer Invalid =>
         PeerAnswer.Fail(StatusCode.InvalidArgument, "the peer's introduction is invalid");
 
     /// <summary>
-    /// Publishes a removal, halts a fenced node, and begins to store the changes if they are urgent or due. If an
-    /// earlier write is in progress, a later tick stores them. The caller holds the lock.
+    /// Publishes a removal, and begins to store the changes if they are urgent or due. If an earlier write is in
+    /// progress, a later tick stores them. The caller holds the lock.
     /// </summary>
     private void ActOnChanges()
     {
-        Removal = _known.RemovalOf(_node.Status);
-        if (_known.Fence is not null)
-            _node.Halt();
-        if (_known.LastUrgentChange > _attempted || _node.Now >= _saveDue)
-            _ = SaveUpTo(_known.Changes);
+        Removal = _gate.Removal;
+        if (_gate.IsSaveDue)
+            _ = SaveUpTo(_gate.Changes);
     }
 
     private async ValueTask<bool> TrySaveAsync(long changes, CancellationToken cancellationToken)
@@ -266,7 +212,7 @@ internal sealed class HistoryGate : IPeerGate
     {
         lock (_lock)
         {
-            if (_saved >= changes)
+            if (_gate.IsSaved(changes))
                 return null;
             if (_saving.IsCompleted)
                 _saving = Task.Factory.StartNew(
@@ -287,11 +233,7 @@ internal sealed class HistoryGate : IPeerGate
     {
         Introduction known;
         lock (_lock)
-        {
-            known = _known.ToStore();
-            _attempted = _known.Changes;
-            _saveDue = _node.Now + _saveInterval;
-        }
+            known = _gate.BeginSave();
         try
         {
             _file.Write(known);
@@ -310,7 +252,7 @@ internal sealed class HistoryGate : IPeerGate
         }
 
         lock (_lock)
-            _saved = _attempted;
+            _gate.OnSaved();
         return true;
     }
 
@@ -328,6 +270,7 @@ internal sealed class HistoryGate : IPeerGate
                 StatusCode.Unavailable,
                 $"one of the members {from} and {self} does not know yet that the other was added"
             ),
+            PeerVerdict.Fenced => Refuse(_gate.Fence!.Reason),
             PeerVerdict.DirectoryIsNew => Refuse(RefusalTexts.DirectoryIsNew(from)),
             PeerVerdict.DirectoryIsOld => Refuse(RefusalTexts.DirectoryIsOld(from)),
             PeerVerdict.OwnDirectoryIsNew => Refuse(RefusalTexts.DirectoryIsNew(self)),
@@ -339,11 +282,11 @@ internal sealed class HistoryGate : IPeerGate
             ),
             PeerVerdict.LeftBehind => Refuse(
                 $"{RefusalTexts.OtherHistory}: member {self} was recovered or forced into a new cluster without member {from}, "
-                    + "which may have later writes; stop the one whose data you do not want"
+                    + $"which may have later writes; {Remedies.ChooseSide}"
             ),
             _ => Refuse(
-                $"{RefusalTexts.OtherHistory}: member {from} has {Describe(peer)}, member {self} has {Describe(_known.IntroduceBriefly())}; "
-                    + "they were not founded or restored together, so stop the one whose data you do not want"
+                $"{RefusalTexts.OtherHistory}: member {from} has {Describe(peer)}, member {self} has {Describe(_gate.IntroduceBriefly())}; "
+                    + $"they were not founded or restored together, so {Remedies.ChooseSide}"
             ),
         };
     }
@@ -362,7 +305,7 @@ internal sealed class HistoryGate : IPeerGate
     {
         Introduction own;
         lock (_lock)
-            own = isBrief ? _known.IntroduceBriefly() : _known.Introduce(_node.Status);
+            own = isBrief ? _gate.IntroduceBriefly() : _gate.Introduce();
         using var view = _node.OpenView();
         own.Revision = view.Current.Value;
         own.HasLeader = _node.Status.HasLeader;

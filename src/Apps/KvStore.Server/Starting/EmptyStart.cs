@@ -8,7 +8,6 @@ using KvStore.Platform;
 using KvStore.Protocol.Starts;
 using Microsoft.AspNetCore.Builder;
 using static KvStore.Node.StartDecision;
-using Kind = KvStore.Protocol.Starts.MemberReport.Types.Kind;
 
 namespace KvStore.Server;
 
@@ -22,18 +21,13 @@ internal sealed class EmptyStart
     /// <summary>Twice the longest backoff with which members redial a peer.</summary>
     private static readonly TimeSpan _quietTime = TimeSpan.FromSeconds(2);
 
-    /// <summary>How long a joining member tries to reach its cluster. Its supervisor then starts it again.</summary>
-    private static readonly TimeSpan _joinTimeout = TimeSpan.FromSeconds(10);
-
     private static readonly TimeSpan _joinRetryDelay = TimeSpan.FromMilliseconds(200);
 
     private readonly ServerParts _parts;
     private readonly PeerSurvey _survey;
-    private readonly DirectoryFence _directory;
+    private readonly EmptyMember _member;
     private WebApplication? _listener;
-    private volatile StartFacts _facts;
     private long _quietSince;
-    private long? _oldMemberSilentSince;
 
     /// <summary>
     /// Unlike the options in <paramref name="parts"/>, <paramref name="options"/> include the members that discovery
@@ -44,7 +38,6 @@ internal sealed class EmptyStart
         (_parts, Options) = (parts, options);
         _survey = PeerSurvey.OfInitialCluster(options);
         _survey.Request.AtOnce = options.AutoStart is null;
-        _survey.FollowsListOf = report => MayBeOwnCluster(report.Cluster);
         if (options.JoinsExistingCluster)
         {
             _survey.AnswerTimeout = GrpcChannelOptions.ConnectTimeoutDefault;
@@ -53,26 +46,26 @@ internal sealed class EmptyStart
         }
 
         var stateUnlessJoining = options.AutoStart is null ? InitialState.New : InitialState.Auto;
-        var founding = Bootstrap.FoundingPlan(options);
-        _facts = new StartFacts
+        var flags = new StartFacts
         {
             State = options.JoinsExistingCluster ? InitialState.Existing : stateUnlessJoining,
             DataDirectory = options.DataDirectory,
             Name = options.Name,
             PeerUrls = _survey.OwnUrls,
-            Founding = founding,
+            Founding = Bootstrap.FoundingPlan(options),
             AllowsFounding = options.AutoStart is not { AllowsFounding: false },
             ReplaceAfter = options.AutoStart?.ReplaceAfter ?? TimeSpan.MaxValue,
             Peers = [],
         };
-        _directory = NodeSetup.FenceOf(parts);
-        if (founding is null || _directory.StoredWithoutLog is not { } fence || !FenceRules.Concerns(fence, founding))
-            return;
-        foreach (var witness in fence.Witnesses)
-            _survey.Add(name: "", witness.Split(','));
+        _member = new EmptyMember(flags, NodeSetup.FenceOf(parts));
+        _survey.FollowsListOf = report => _member.MayBeOwnCluster(report.Cluster);
+        foreach (var urls in _member.Objectors())
+            _survey.Add(name: "", urls);
     }
 
     private ServerOptions Options { get; }
+
+    private StartFacts Facts => _member.Facts;
 
     public static string Describe(string reason) => $"the member has no data and waits: {reason}";
 
@@ -87,7 +80,7 @@ internal sealed class EmptyStart
         {
             var plan = await WaitForPlanAsync(hasLog, stop);
             _parts.Probes.Reason = "the member is starting";
-            if (_facts.State == InitialState.Auto)
+            if (Facts.State == InitialState.Auto)
                 LogStart(plan);
             return plan;
         }
@@ -110,43 +103,29 @@ internal sealed class EmptyStart
     private Task<WebApplication> ListenAsync(CancellationToken stop) =>
         PeerEndpoint.ListenAsync(_parts, new EmptyPeer(PeerCallNames.Report, Report, OnDialled), stop);
 
-    private byte[] Report() =>
-        new MemberReport
-        {
-            Kind = Kind.Empty,
-            Cluster = _facts.Founding?.Cluster.Value ?? 0,
-            Member = _facts.Founding?.Self.Value ?? 0,
-            AllowsFounding = _facts.AllowsFounding,
-            HasSeenData = _facts.HasSeenData,
-        }.ToByteArray();
+    private byte[] Report() => _member.Report().ToByteArray();
 
     private void OnDialled(PeerHandshake peer)
     {
         Volatile.Write(ref _quietSince, Stopwatch.GetTimestamp());
         // A founding member is asked anyway, and may advertise its URLs in another spelling than --initial-cluster.
-        var isFounder = _facts.Founding is { } plan && plan.Members.Any(founder => founder.Id == peer.From);
-        if (!isFounder && MayBeOwnCluster(peer.Cluster.Value))
+        var isFounder = Facts.Founding is { } plan && plan.Members.Any(founder => founder.Id == peer.From);
+        if (!isFounder && _member.MayBeOwnCluster(peer.Cluster.Value))
             _survey.Add(name: "", peer.FromUrls);
     }
 
-    // Members of an unrelated cluster must not become witnesses of a founder's fence, or the fence would outlast its
-    // cause. With auto, any cluster may be the one to join, because a restore changes the cluster ID.
-    private bool MayBeOwnCluster(ulong cluster) =>
-        _facts.State == InitialState.Auto
-        || (_facts.State == InitialState.New && cluster == _facts.Founding?.Cluster.Value);
-
     private async Task<BootstrapPlan> WaitForPlanAsync(Func<bool> hasLog, CancellationToken stop)
     {
-        var since = Stopwatch.GetTimestamp();
-        Volatile.Write(ref _quietSince, since);
+        Volatile.Write(ref _quietSince, Stopwatch.GetTimestamp());
         while (true)
         {
-            var isOverdue = _facts.State == InitialState.Existing && Stopwatch.GetElapsedTime(since) >= _joinTimeout;
-            _survey.LooksForEtcd = _facts.State == InitialState.New || isOverdue;
+            _member.BeginSurvey(_parts.Clock.Now);
+            _survey.LooksForEtcd = Facts.State == InitialState.New || Facts.IsOverdue;
             var peers = await _survey.AskAllAsync(stop);
             if (hasLog())
                 throw new StartException($"data has appeared in {Options.DataDirectory}; start the member again");
-            _facts = FactsWith(peers, isOverdue);
+            var isQuiet = _listener is null || Stopwatch.GetElapsedTime(Volatile.Read(ref _quietSince)) >= _quietTime;
+            _member.EndSurvey(peers, isQuiet, _parts.Clock.Now);
             switch (await DecideAsync(stop))
             {
                 case Start start:
@@ -158,7 +137,7 @@ internal sealed class EmptyStart
                 case Replace replace:
                     await ReplaceAsync(replace, stop);
                     break;
-                case Wait when _facts.State == InitialState.Existing:
+                case Wait when Facts.State == InitialState.Existing:
                     await Task.Delay(_joinRetryDelay, stop);
                     break;
                 case Wait wait:
@@ -173,10 +152,10 @@ internal sealed class EmptyStart
     {
         while (true)
         {
-            var decision = _directory.Decide(_facts);
+            var decision = _member.Decide(_parts.Clock.Now);
             if (decision is not Resolve { Member: var member })
                 return decision;
-            _facts.Resolved[member.Id] = await NameOfAsync(member.PeerUrls, stop);
+            Facts.Resolved[member.Id] = await NameOfAsync(member.PeerUrls, stop);
         }
     }
 
@@ -201,23 +180,12 @@ internal sealed class EmptyStart
 
     private async Task WaitAsync(Wait wait, CancellationToken stop)
     {
-        if (_facts.State == InitialState.New)
+        if (Facts.State == InitialState.New)
             _listener ??= await ListenAsync(stop);
-        await _parts.Probes.ShowWaitAsync(Describe(wait.Reason), _facts.Peers);
-        _oldMemberSilentSince = wait.IsOldMemberSilent ? _oldMemberSilentSince ?? Stopwatch.GetTimestamp() : null;
+        await _parts.Probes.ShowWaitAsync(Describe(wait.Reason), Facts.Peers);
         // Ask more often than elections happen, so that all founding members take part in the first one.
         await Task.Delay(Options.ElectionTimeout / 2, stop);
     }
-
-    private StartFacts FactsWith(IReadOnlyList<AskedPeer> peers, bool isOverdue) =>
-        _facts with
-        {
-            IsOverdue = isOverdue,
-            Peers = peers,
-            HasSeenData = _facts.HasSeenData || peers.Any(static peer => peer.MayHaveData),
-            IsQuiet = _listener is null || Stopwatch.GetElapsedTime(Volatile.Read(ref _quietSince)) >= _quietTime,
-            OldMemberSilentFor = _oldMemberSilentSince is { } since ? Stopwatch.GetElapsedTime(since) : TimeSpan.Zero,
-        };
 
     /// <summary>After a success, the next survey finds the successor as a learner that has never run.</summary>
     private async Task ReplaceAsync(Replace replace, CancellationToken stop)
@@ -237,7 +205,7 @@ internal sealed class EmptyStart
         catch (GrpcException refused)
         {
             stop.ThrowIfCancellationRequested();
-            await WaitAsync(new Wait(WaitReasons.Refused(refused.Message), IsOldMemberSilent: true), stop);
+            await WaitAsync(new Wait(WaitReasons.Refused(refused.Message)), stop);
         }
     }
 

@@ -16,6 +16,15 @@ public static class Remedies
         "a loss of power does that under --unsafe-no-fsync. The store lists no other member. To continue with its keys, "
         + "run \"kvctl member recover\" with this member's --data-dir and any --wal-dir, and start again; or restore a backup";
 
+    /// <summary>The way out for a refused directory, and what it costs (FENCE-3).</summary>
+    public const string AfterRefusal = $"{Rejoin}. Data that you set aside may have writes that the cluster then lacks";
+
+    /// <summary>The advice for a member that has run before, and finds its data directory empty.</summary>
+    public const string FindData = $"check --data-dir and its mount; if the data is lost, {AfterRefusal}";
+
+    /// <summary>The advice for two members of different histories, which refuse each other and keep running.</summary>
+    public const string ChooseSide = $"stop the one whose data you do not want. To use it again, {AfterRefusal}";
+
     /// <summary>A removed member's data may be the only copy of writes that its cluster has lost.</summary>
     public const string AfterRemoval = "to use it again, add it with an empty data directory, but keep the old one";
 

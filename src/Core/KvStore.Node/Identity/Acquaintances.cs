@@ -759,6 +759,9 @@ public enum PeerVerdict
 
     /// <summary>Each of the two members has committed entries that the other lacks (<see cref="Lineage"/>).</summary>
     Branched,
+
+    /// <summary>This member is fenced, and admits no peer.</summary>
+    Fenced,
 }
 
 public enum Removal

@@ -22,9 +22,7 @@ internal sealed class PeerStreams : IPeerNetwork, IPeerInbox
 
     private static readonly TimeSpan _handshakeDelayMax = TimeSpan.FromMilliseconds(20);
 
-    private readonly ProcedureRun _run;
-    private readonly InstalledMember _member;
-    private readonly LeaderClaim _claim;
+    private readonly SimulatedServer _server;
     private readonly IPeerNetwork _wire;
     private readonly List<Link> _links = [];
     private readonly Dictionary<ulong, MemberId> _accepted = [];
@@ -33,23 +31,25 @@ internal sealed class PeerStreams : IPeerNetwork, IPeerInbox
     private KvNode _node = null!;
     private SimulatedGate _gate = null!;
 
-    public PeerStreams(ProcedureRun run, InstalledMember member, SimulatedProcess process, LeaderClaim claim)
+    public PeerStreams(SimulatedServer server)
     {
-        (_run, _member, Process, _claim) = (run, member, process, claim);
-        _wire = run.Network.LinkOf(process);
-        foreach (var machine in run.Machines)
+        _server = server;
+        _wire = Datacenter.Network.LinkOf(Process);
+        foreach (var machine in Datacenter.Machines)
             _wire.SetPeer(machine.Address, machine.PeerUrls);
     }
 
-    public SimulatedProcess Process { get; }
+    private SimulatedProcess Process => _server.Process;
 
-    private SimulatedWorld World => _run.World;
+    private Datacenter Datacenter => _server.Datacenter;
+
+    private SimulatedWorld World => Process.World;
 
     public void Start(KvNode node, SimulatedGate gate)
     {
         _node = node;
         _gate = gate;
-        _run.Network.Connect(Process, this);
+        Datacenter.Network.Connect(Process, this);
     }
 
     public void OnTick()
@@ -63,9 +63,9 @@ internal sealed class PeerStreams : IPeerNetwork, IPeerInbox
         }
     }
 
-    /// <summary>The member at the other end of the open stream to a peer; null if no stream is open.</summary>
-    public InstalledMember? ConnectedTo(MemberId peer) =>
-        LinkTo(peer)?.Receiver is { Process.IsAlive: true } receiver ? receiver._member : null;
+    /// <summary>The server at the other end of the open stream to a peer; null if no stream is open.</summary>
+    public SimulatedServer? ServerAt(MemberId peer) =>
+        LinkTo(peer)?.Receiver is { Process.IsAlive: true } receiver ? receiver._server : null;
 
     public bool TrySend(MemberId to, PeerChannel channel, ReadOnlyMemory<byte> frame)
     {
@@ -84,7 +84,7 @@ internal sealed class PeerStreams : IPeerNetwork, IPeerInbox
     {
         _removed.Remove(member);
         if (LinkTo(member) is null)
-            _links.Add(new Link(member, _run.Machines.First(machine => machine.IsAt(urls))));
+            _links.Add(new Link(member, Datacenter.At(urls)));
     }
 
     public void RemovePeer(MemberId member)
@@ -100,7 +100,7 @@ internal sealed class PeerStreams : IPeerNetwork, IPeerInbox
         if (!_accepted.TryGetValue(stream, out var sender) || _removed.Contains(sender))
             return true;
         if (frame.Span[sizeof(ulong)] != 0)
-            _claim.OnFrameOfLeader(sender);
+            _server.Host.OnFrameOfLeader(sender);
         return _node.TryReceive(sender, channel, frame[HeadBytes..]);
     }
 
@@ -123,7 +123,7 @@ internal sealed class PeerStreams : IPeerNetwork, IPeerInbox
 
     private bool Carries(ulong stream) => Process.IsAlive && !_removed.Contains(_accepted[stream]);
 
-    private bool CanTalkTo(Machine other) => _run.CanTalk(_member.Machine, other);
+    private bool CanTalkTo(Machine other) => Datacenter.CanTalk(_server.Machine, other);
 
     private void Close(Link link)
     {
@@ -138,45 +138,48 @@ internal sealed class PeerStreams : IPeerNetwork, IPeerInbox
     private void Dial(Link link)
     {
         link.Due = World.Now + (link.Receiver is null ? World.Between(TimeSpan.Zero, _redialMax) : _probeInterval);
-        if (!CanTalkTo(link.Machine) || link.Machine.Member is not { IsUp: true, Streams: { } receiver })
+        if (!CanTalkTo(link.Machine) || link.Machine.Server is not { IsUp: true, Streams: { } receiver })
             return;
-        var handshake = new Handshake(_node.Status.Cluster, _member.Id, link.Peer, _gate.Introduce());
+        var handshake = new Handshake(_node.Status.Cluster, _node.Status.Self, link.Peer, _gate.Introduce());
         receiver.Process.After(World.Between(TimeSpan.Zero, _handshakeDelayMax), () =>
         {
-            var answer = receiver.Answer(handshake, _member);
+            var answer = receiver.Answer(handshake, _server);
             var introduction = answer == PeerRefusal.WrongDirectory ? receiver._gate.Introduce() : null;
             var delay = World.Between(TimeSpan.Zero, _handshakeDelayMax);
             Process.After(delay, () => OnAnswer(link, receiver, answer, introduction));
         });
     }
 
-    private PeerRefusal Answer(Handshake handshake, InstalledMember sender)
+    private PeerRefusal Answer(Handshake handshake, SimulatedServer sender)
     {
-        var answer = _gate.Admit(handshake, _removed.Contains(handshake.From));
-        var isForeign = sender.Cluster != _member.Cluster;
+        var answer = Admit(handshake, sender.Machine);
+        _server.Host.OnHandshake(sender, answer);
         if (answer != PeerRefusal.None)
-        {
-            World.Note($"{_member.Machine.Name} refuses {sender.Machine.Name}: {answer}");
-            World.Sometimes(
-                isForeign
-                    ? $"a member of another cluster was refused: {answer}"
-                    : "a member of the same cluster was refused"
-            );
             return answer;
-        }
-
-        if (isForeign)
-            World.Fail($"{_member} has admitted {sender}");
         SetPeer(handshake.From, sender.Machine.PeerUrls);
         _heard.Add(handshake.From);
         return answer;
+    }
+
+    private PeerRefusal Admit(Handshake handshake, Machine sender)
+    {
+        var status = _node.Status;
+        if (handshake.Cluster != status.Cluster)
+            return PeerRefusal.OtherCluster;
+        if (handshake.To != status.Self)
+            return PeerRefusal.OtherMember;
+        var answer = _gate.Admit(handshake, sender);
+        if (answer != PeerRefusal.None)
+            return answer;
+        var isLeaving = handshake.From != status.Leader && status.RemovedMembers.Contains(handshake.From);
+        return _removed.Contains(handshake.From) || isLeaving ? PeerRefusal.Removed : PeerRefusal.None;
     }
 
     private void OnAnswer(Link link, PeerStreams receiver, PeerRefusal answer, Introduction? introduction)
     {
         if (link.Receiver is not null)
             return;
-        _gate.OnAnswer(link.Peer, answer, introduction);
+        _gate.OnAnswer(link.Peer, link.Machine, answer, introduction);
         if (answer != PeerRefusal.None)
         {
             _node.OnUnreachable(link.Peer);
@@ -186,7 +189,7 @@ internal sealed class PeerStreams : IPeerNetwork, IPeerInbox
         link.Receiver = receiver;
         link.Stream = World.Chance.NextUInt64();
         link.Due = World.Now + _probeInterval;
-        receiver._accepted[link.Stream] = _member.Id;
+        receiver._accepted[link.Stream] = _node.Status.Self;
     }
 
     private sealed class Link(MemberId peer, Machine machine)
