@@ -21,8 +21,7 @@ internal static class FenceReasons
     }
 
     public static string DataIsGone(MemberId self, string directory) =>
-        $"member {self} has already been bootstrapped: its data is gone from {directory}; check --data-dir and its mount; "
-        + $"if the data is lost, {Remedies.Rejoin}";
+        $"member {self} has already been bootstrapped: its data is gone from {directory}; {Remedies.FindData}";
 
     public static string EtcdRuns(AskedPeer peer, string directory) =>
         $"etcd runs at {peer.Address}, and this member has no data in {directory}; KvStore cannot join etcd: "
@@ -35,7 +34,7 @@ internal static class FenceReasons
 
     public static string OtherDirectory(MemberId self) =>
         $"member {self} has already been bootstrapped with another data directory: "
-        + $"put that one back (is its disk mounted?), or {Remedies.Rejoin}";
+        + $"put that one back (is its disk mounted?), or {Remedies.AfterRefusal}";
 
     public static string OlderCopy(MemberId self, string witness) =>
         $"the data directory of member {self} is an older copy that lacks acknowledged entries, as {witness} knows. Keep the "
@@ -53,7 +52,7 @@ internal static class FenceReasons
 
     public static string Swapped(Member owner, MemberId described, string name) =>
         $"the data directory belongs to member {owner.Id} ({owner.Name}), but the flags describe member {described} ({name}); "
-        + $"give each member its own directory; if that of {name} is lost, {Remedies.Rejoin}";
+        + $"give each member its own directory; if that of {name} is lost, {Remedies.AfterRefusal}";
 
     public static string Cloned(Member owner, AskedPeer original) =>
         $"the data directory belongs to member {owner.Id} ({owner.Name}), which runs at {original.Address}; "
