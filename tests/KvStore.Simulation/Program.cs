@@ -10,6 +10,8 @@ const string Usage = """
     ./build.sh simulate --seeds A..B --twice each of them twice: it must give the same transcript
     ./build.sh simulate --swarm SECONDS [N]  seeds from N, or from a random start, for so long
     ./build.sh simulate --elections TIMES    loses the leader of three and of five members so often, by the delay between them
+    ./build.sh simulate --stories DEPTH [N]  all stories of wrong directories with up to DEPTH steps; the seed N (1) sets the timing
+    ./build.sh simulate --story TEXT [N]     one such story, as the search has printed it, with its transcript
     With --raft first: clusters of consensus, log and disk only, instead of whole members.
     With --archive first: whole members with an archive, whose store loses, delays and repeats uploads.
     With --overload first: sound members get more writes than they can do.
@@ -81,6 +83,10 @@ switch (args)
         );
     case ["--elections", var times]:
         return Elections(int.Parse(times, CultureInfo.InvariantCulture));
+    case ["--stories", var depth, .. var given] when given.Length < 2 && byte.TryParse(depth, out var steps):
+        return AllStories(steps, SeedOrOne(given));
+    case ["--story", var text, .. var given] when given.Length < 2 && StoryPlot.TryParse(text) is { } plot:
+        return Story.Play(plot, SeedOrOne(given), Console.Out).Failure is null ? 0 : 1;
     default:
         Console.Error.WriteLine(Usage);
         return 2;
@@ -108,6 +114,20 @@ static Func<ulong, TextWriter?, RunResult> Twice(Func<ulong, TextWriter?, RunRes
                 Failure = "two different transcripts",
             };
     };
+
+static ulong SeedOrOne(string[] given) => given is [var seed] ? ulong.Parse(seed, CultureInfo.InvariantCulture) : 1;
+
+static int AllStories(int depth, ulong seed)
+{
+    var search = new StorySearch(seed);
+    search.Run(depth, Console.Out);
+    foreach (var (path, count) in search.Reached)
+        Console.WriteLine($"{count, 12} {path}");
+    foreach (var failed in search.Failures)
+        Console.WriteLine($"\"{failed.Plot}\": {failed.Failure}");
+    Console.WriteLine($"{search.Stories} stories with seed {seed}: {search.Failures.Count} failed");
+    return search.Failures.Count == 0 ? 0 : 1;
+}
 
 static int Elections(int times)
 {
