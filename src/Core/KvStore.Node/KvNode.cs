@@ -50,7 +50,8 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
         );
         var self = restored.Identity.Member;
         Opened = OpenedData.Of(restored, plan, options);
-        StartedFenced = CheckFence(new DirectoryFence(platform.Files, options), restored, options.DataDirectory);
+        Fence = new DirectoryFence(platform.Files, options);
+        StartedFenced = CheckFence(restored, options.DataDirectory);
         _log = restored.Log;
         _trace = platform.Trace;
         _clock = platform.Now;
@@ -175,6 +176,9 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
     }
 
     public OpenedData Opened { get; }
+
+    /// <summary>Only the thread that starts the member may use this.</summary>
+    public DirectoryFence Fence { get; }
 
     /// <summary>If true, the node must get no tick and no peer until <see cref="FencedLog"/> lets it start.</summary>
     public bool StartedFenced { get; }
@@ -329,15 +333,15 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
         _log.Dispose();
     }
 
-    /// <summary>True if the log has a fence that may fall. Throws if the member was removed.</summary>
-    private bool CheckFence(DirectoryFence directory, MemberRestore restored, string path)
+    /// <summary>True if the log must wait for its peers. Throws if the member was removed.</summary>
+    private bool CheckFence(MemberRestore restored, string path)
     {
         try
         {
-            var fence = directory.JudgeLog(Opened);
+            var fence = Fence.JudgeLog(Opened);
             if (fence?.Kind == Protocol.Identities.FenceKind.Removed)
                 throw new FencedException(fence, path);
-            return fence is not null;
+            return fence is { Kind: not Protocol.Identities.FenceKind.OtherOwner };
         }
         catch
         {

@@ -42,7 +42,7 @@ public sealed record NodeStatus
 
     /// <summary>
     /// The cluster's history ID as found in the applied log, or 0. That random ID is new after each founding, restore
-    /// or --force-new-cluster. Not every log has one, so prefer <see cref="Acquaintances.History"/>.
+    /// or --force-new-cluster. Not every log has one, so prefer <see cref="IdentityRecord.History"/>.
     /// </summary>
     public ulong History { get; init; }
 
@@ -147,6 +147,20 @@ public sealed record NodeStatus
     public bool IsPlainLearner => IsLearner && !IsReadReplica;
 
     public bool HasLeader => !Leader.IsNone;
+
+    /// <summary>
+    /// The term for the headers of responses. Clients such as Patroni remember the highest term of a cluster ID, and
+    /// reject all lower ones. So until a cluster has admitted this process, it shows a term that every cluster has had.
+    /// </summary>
+    public Term HeaderTerm => HasHadLeader ? Term : FoundingLog.Term;
+
+    /// <summary>
+    /// The term for the call Status. Until a cluster has admitted this process, it is the term of the last entry, by
+    /// which an operator finds the newest survivor. A restored member's own term comes from the clock.
+    /// </summary>
+    public Term StatusTerm => HasHadLeader ? Term : LastTerm;
+
+    private bool HasHadLeader => HasLeader || LeaderLostAt is not null;
 }
 
 public enum NodeRole

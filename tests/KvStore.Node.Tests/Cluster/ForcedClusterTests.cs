@@ -164,7 +164,7 @@ public sealed class ForcedClusterTests
         var prng = new Prng(1);
         var cluster = TestCluster.Found(3, seed: 53, options => options with { ForcesNewCluster = isForced });
         var survivor = cluster.Leader();
-        var old = new Acquaintances(null, survivor.Node!.Opened, prng).ToStore();
+        var old = new IdentityRecord(null, survivor.Node!.Opened, prng).ToStore();
         old.History = 7;
         foreach (var member in cluster.Members)
             member.LosePower();
@@ -174,13 +174,13 @@ public sealed class ForcedClusterTests
 
         survivor.LosePower();
         survivor.Start();
-        var retried = new Acquaintances(old, survivor.Node.Opened, prng);
+        var retried = new IdentityRecord(old, survivor.Node.Opened, prng);
         retried.History.Should().NotBe(old.History).And.NotBe(0);
         cluster.Until(() => survivor.Status.IsLeader, "the survivor leads");
 
         survivor.LosePower();
         survivor.Start();
-        new Acquaintances(retried.ToStore(), survivor.Node.Opened, prng).History.Should().Be(retried.History);
+        new IdentityRecord(retried.ToStore(), survivor.Node.Opened, prng).History.Should().Be(retried.History);
     }
 
     /// <summary>

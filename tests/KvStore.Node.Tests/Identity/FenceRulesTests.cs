@@ -86,6 +86,8 @@ public sealed class FenceRulesTests
         var fence = FenceRules.OfOwner(Status, flags, [], stored: null);
         var peer = Listing([new Member { Id = _founding.Self, PeerUrls = flags.PeerUrls }]);
 
+        AssertReason(fence, "the flags describe member");
+        FenceRules.OfOwner(Status, flags, [], fence).Should().Be(fence);
         FenceRules.OfOwner(Status, flags, [peer], fence).Should().BeNull();
     }
 

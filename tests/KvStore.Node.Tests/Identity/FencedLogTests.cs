@@ -21,7 +21,7 @@ public sealed class FencedLogTests
     {
         Kind = FenceKind.WrongLog,
         Applied = 20,
-        Witnesses = { UrlOf(2) },
+        Objectors = { UrlOf(2) },
     };
     private readonly Introduction _stored = new()
     {
@@ -44,11 +44,11 @@ public sealed class FencedLogTests
     [InlineData("10+release 10", typeof(Refuse))]
     [InlineData("30+branched 30+branched", typeof(Refuse))]
     [InlineData("200+aged 200+aged", typeof(Refuse))]
-    [InlineData("10 10 20+knows", typeof(Start))]
+    [InlineData("10 10 20+knows", typeof(Refuse))]
     [InlineData("10 10 20+knows+led", typeof(Refuse))]
     [InlineData("10 10 20+release", typeof(Refuse))]
     [InlineData("12+grown 12", typeof(Wait))]
-    public void Fence_FallsOnlyIfAllWitnessesAnswer_AndNoneObjects(string answers, Type expected) =>
+    public void Fence_FallsOnlyIfAllObjectorsAnswer_AndNoneObjects(string answers, Type expected) =>
         Decide(answers).Should().BeOfType(expected);
 
     [Theory]
@@ -75,27 +75,23 @@ public sealed class FencedLogTests
     public void SilentLearner_IsAwaitedOnlyIfItMayHaveObjected(int? objector, Type expected)
     {
         _members.Add(MemberOf(4) with { IsLearner = true });
-        _fence.Witnesses.Clear();
+        _fence.Objectors.Clear();
         if (objector is { } number)
-            _fence.Witnesses.Add(UrlOf(number));
+            _fence.Objectors.Add(UrlOf(number));
 
         Decide("10 10 silent").Should().BeOfType(expected);
     }
 
     [Theory]
     [InlineData(FenceKind.WrongLog, "30+recovered+led", typeof(Refuse))]
-    [InlineData(FenceKind.WrongLog, "30+recovered", typeof(Start))]
-    [InlineData(FenceKind.WrongLog, "silent", typeof(Start))]
+    [InlineData(FenceKind.WrongLog, "30+recovered", typeof(Refuse))]
+    [InlineData(FenceKind.WrongLog, "silent", typeof(Refuse))]
     [InlineData(FenceKind.Outgrown, "silent", typeof(Refuse))]
     [InlineData(FenceKind.Outgrown, "20+knows", typeof(Refuse))]
     [InlineData(FenceKind.Outgrown, "10", typeof(Start))]
     [InlineData(FenceKind.BegunAgain, "30+recovered", typeof(Refuse))]
     [InlineData(FenceKind.BegunAgain, "silent", typeof(Refuse))]
-    public void OnlyMember_AwaitsItsObjector_UnlessItHasFoundedAloneAndIsInUse(
-        FenceKind kind,
-        string answer,
-        Type expected
-    )
+    public void OnlyMember_AwaitsItsObjector_WithOrWithoutALeader(FenceKind kind, string answer, Type expected)
     {
         _members.RemoveRange(1, 2);
         _fence.Kind = kind;
@@ -103,11 +99,58 @@ public sealed class FencedLogTests
         Decide(answer).Should().BeOfType(expected);
     }
 
+    /// <summary>Release 0.2.1881 stored the kind WrongLog also for an emptied founder that clients had used.</summary>
+    [Theory]
+    [InlineData(false, FenceKind.WrongLog, "silent", typeof(Start))]
+    [InlineData(false, FenceKind.WrongLog, "30+recovered", typeof(Refuse))]
+    [InlineData(false, FenceKind.Outgrown, "silent", typeof(Refuse))]
+    [InlineData(true, FenceKind.WrongLog, "silent", typeof(Refuse))]
+    public void OnlyMember_OutlivesItsFormerPeers_OnlyIfItWasRestored(
+        bool isFounded,
+        FenceKind kind,
+        string answer,
+        Type expected
+    )
+    {
+        _members.RemoveRange(1, 2);
+        _fence.Kind = kind;
+        _stored.IsFounded = isFounded;
+        _stored.Lineage.Add(new CommittedTerm(TermOf(2, first: 2, last: 10)) { LeaderRun = 7 });
+
+        Decide(answer).Should().BeOfType(expected);
+    }
+
+    [Fact]
+    public void UnlistedPeer_ThatObjectsLater_IsAwaitedToo()
+    {
+        var log = Open();
+
+        log.Decide(Peers("10 10 20+knows"), default).Fence!.Objectors.Should().Equal(UrlOf(2), UrlOf(4));
+
+        log.Decide(Peers("10 10 silent"), default).Should().BeOfType<Wait>().Which.Reason.Should().Contain(UrlOf(4));
+        log.Decide(Peers("10 10 10"), default).Should().BeOfType<Start>();
+    }
+
+    [Theory]
+    [InlineData("silent 12")]
+    [InlineData("20+knows 12")]
+    public void Objector_ThatWasRemoved_NoLongerCounts(string answers)
+    {
+        var peers = Peers(answers);
+        var log = Open();
+        log.Decide(peers, default).Should().BeOfType<Wait>();
+
+        peers[1].Report.Members.RemoveAt(1);
+        peers[1].Report.Removed.Add(2);
+
+        log.Decide(peers, default).Should().BeOfType<Start>();
+    }
+
     [Fact]
     public void OnlyMember_WhoseFenceNamesNoObjector_StaysOut()
     {
         _members.RemoveRange(1, 2);
-        _fence.Witnesses.Clear();
+        _fence.Objectors.Clear();
 
         Decide("silent").Should().BeOfType<Refuse>();
     }
@@ -165,7 +208,7 @@ public sealed class FencedLogTests
             LogEnd = end,
             HasHadLeader = true,
         };
-        return new FencedLog(_fence, new Acquaintances(_stored, opened, new Prng(1)), status, "/data");
+        return new FencedLog(_fence, new Handshakes(new IdentityRecord(_stored, opened, new Prng(1))), status, "/data");
     }
 
     private List<AskedPeer> Peers(string answers) =>

@@ -60,7 +60,7 @@ public sealed class IdentityFileTests
 
         KindOf(new Fence { IsRemoved = true }, isFounded: true).Should().Be(FenceKind.Removed);
         KindOf(new Fence { Name = "m2" }, isFounded: true).Should().Be(FenceKind.OtherOwner);
-        KindOf(new Fence { Witnesses = { "http://m2:2380" } }, isFounded: false).Should().Be(FenceKind.DataIsGone);
+        KindOf(new Fence { Objectors = { "http://m2:2380" } }, isFounded: false).Should().Be(FenceKind.DataIsGone);
         KindOf(new Fence { LogEnd = 9 }, isFounded: true).Should().Be(FenceKind.WrongLog);
         KindOf(new Fence(), isFounded: true).Should().Be(FenceKind.BegunAgain);
         KindOf(new Fence(), isFounded: false).Should().Be(FenceKind.WrongLog);

@@ -5,7 +5,7 @@ using KvStore.StateMachine;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// A fake member for testing <see cref="Acquaintances"/>, which decides what peers to admit. It has only the facts that
+/// A fake member for testing <see cref="Handshakes"/>, which decides what peers to admit. It has only the facts that
 /// a start reads from disk, and a status that the test sets.
 /// </summary>
 internal sealed class KnowingMember
@@ -15,11 +15,11 @@ internal sealed class KnowingMember
     private KnowingMember(Introduction? stored, OpenedData opened, NodeStatus status, Prng prng)
     {
         _prng = prng;
-        Known = new Acquaintances(stored, opened, prng);
+        Known = new Handshakes(new IdentityRecord(stored, opened, prng));
         Status = status;
     }
 
-    public Acquaintances Known { get; }
+    public Handshakes Known { get; }
 
     public NodeStatus Status { get; set; }
 
@@ -115,7 +115,7 @@ internal sealed class KnowingMember
             WasForced = isForced,
         };
         return new KnowingMember(
-            Known.ToStore(),
+            Known.Record.ToStore(),
             opened,
             Status with
             {
@@ -138,7 +138,7 @@ internal sealed class KnowingMember
         };
         var status = Status with { Members = [new Member { Id = Id }], RemovedMembers = others, History = 0 };
         return new KnowingMember(
-            isForced ? Known.ToStore() : null,
+            isForced ? Known.Record.ToStore() : null,
             isForced
                 ? opened with
                 {

@@ -85,17 +85,17 @@ public sealed class LeftBehindTests
         var known = members[0].Known;
         var started = members[0].Status;
         var now = default(Instant) + TimeSpan.FromMinutes(1);
-        known.IsLeftBehind(started, now, _patience).Should().BeFalse();
-        known.OnAnswer(members[2].Id, refusal);
+        known.Answers.IsLeftBehind(started, now, _patience).Should().BeFalse();
+        known.Answers.OnAnswer(members[2].Id, refusal);
 
-        known.RemovalOf(started).Should().Be(Removal.None);
-        known.IsLeftBehind(started, now, _patience).Should().BeTrue();
-        known.IsLeftBehind(started with { Leader = members[1].Id }, now, _patience).Should().BeFalse();
+        known.Answers.RemovalOf(started).Should().Be(Removal.None);
+        known.Answers.IsLeftBehind(started, now, _patience).Should().BeTrue();
+        known.Answers.IsLeftBehind(started with { Leader = members[1].Id }, now, _patience).Should().BeFalse();
         var electing = started with { LeaderLostAt = now };
-        known.IsLeftBehind(electing, now + _patience, _patience).Should().BeFalse();
-        known.IsLeftBehind(electing, now + (2 * _patience), _patience).Should().BeTrue();
+        known.Answers.IsLeftBehind(electing, now + _patience, _patience).Should().BeFalse();
+        known.Answers.IsLeftBehind(electing, now + (2 * _patience), _patience).Should().BeTrue();
         members[0].Remove(members[2]);
-        known.IsLeftBehind(members[0].Status, now, _patience).Should().BeFalse();
+        known.Answers.IsLeftBehind(members[0].Status, now, _patience).Should().BeFalse();
     }
 
     [Fact]
@@ -105,22 +105,22 @@ public sealed class LeftBehindTests
         var known = members[0].Known;
         var replica = new Member { Id = new MemberId(4), IsLearner = true };
         var status = members[0].Status with { Members = [.. members[0].Status.Members, replica] };
-        known.OnAnswer(replica.Id, PeerRefusal.RemovedOrLeftBehind);
-        known.OnAnswer(members[1].Id, PeerRefusal.RemovedOrLeftBehind);
-        known.RemovalOf(status).Should().Be(Removal.None);
+        known.Answers.OnAnswer(replica.Id, PeerRefusal.RemovedOrLeftBehind);
+        known.Answers.OnAnswer(members[1].Id, PeerRefusal.RemovedOrLeftBehind);
+        known.Answers.RemovalOf(status).Should().Be(Removal.None);
 
-        known.OnAnswer(members[2].Id, PeerRefusal.RemovedOrLeftBehind);
-        known.RemovalOf(status).Should().Be(Removal.Reported);
-        known.RemovalOf(status with { Leader = new MemberId(5) }).Should().Be(Removal.None);
-        known.RemovalOf(status with { CommitIndex = status.AppliedIndex.Next }).Should().Be(Removal.None);
+        known.Answers.OnAnswer(members[2].Id, PeerRefusal.RemovedOrLeftBehind);
+        known.Answers.RemovalOf(status).Should().Be(Removal.Reported);
+        known.Answers.RemovalOf(status with { Leader = new MemberId(5) }).Should().Be(Removal.None);
+        known.Answers.RemovalOf(status with { CommitIndex = status.AppliedIndex.Next }).Should().Be(Removal.None);
     }
 
     [Fact]
     public void RemovalByTheOwnCluster_NeedsOneAnswer()
     {
         var members = Found(3, _prng);
-        members[0].Known.OnAnswer(members[1].Id, PeerRefusal.Removed);
-        members[0].Known.OnAnswer(members[1].Id, PeerRefusal.RemovedOrLeftBehind);
-        members[0].Known.RemovalOf(members[0].Status).Should().Be(Removal.Confirmed);
+        members[0].Known.Answers.OnAnswer(members[1].Id, PeerRefusal.Removed);
+        members[0].Known.Answers.OnAnswer(members[1].Id, PeerRefusal.RemovedOrLeftBehind);
+        members[0].Known.Answers.RemovalOf(members[0].Status).Should().Be(Removal.Confirmed);
     }
 }

@@ -46,12 +46,12 @@ internal sealed class DirectoryFaults(ProcedureRun run, MemberAdditions addition
     }
 
     /// <summary>
-    /// A witness can forget its objection in a crash. The fence may then fall, but only if every voter answers, and
+    /// An objector can forget its objection in a crash. The fence may then fall, but only if every voter answers, and
     /// each majority has all that the cluster has applied.
     /// </summary>
     public void CheckFallenFence(InstalledMember member)
     {
-        World.Sometimes("a fence fell after its witness had forgotten");
+        World.Sometimes("a fence fell after its objector had forgotten");
         var cluster = member.Cluster;
         var voters = cluster.Listed.Where(static listed => !listed.IsLearner);
         var machines = run.Machines.Where(machine => voters.Any(voter => machine.IsAt(voter.PeerUrls)));

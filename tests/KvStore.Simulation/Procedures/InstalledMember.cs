@@ -268,7 +268,9 @@ internal sealed class InstalledMember : IServerHost
 
         World.Note($"{Machine.Name} refuses {sender.Machine.Name}: {answer}");
         World.Sometimes(
-            isForeign ? $"a member of another cluster was refused: {answer}" : "a member of the same cluster was refused"
+            isForeign
+                ? $"a member of another cluster was refused: {answer}"
+                : "a member of the same cluster was refused"
         );
     }
 

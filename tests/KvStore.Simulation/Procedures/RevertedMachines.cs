@@ -1,9 +1,11 @@
+using KvStore.Node;
+
 namespace KvStore.Simulation;
 
 /// <summary>
 /// Sets all machines back to snapshots of one instant, together or in turn. A learner that was added after that instant
 /// may run on. Each refused copy must stay out while a voter has its newer directory, running or not. Once all machines
-/// are back, they must serve every write of the snapshots without a command, as etcd does.
+/// are back, they must serve every write of the snapshots. That needs a command only if the learner has objected.
 /// </summary>
 internal sealed class RevertedMachines(ProcedureRun run, TrueCluster original, MemberAdditions additions)
 {
@@ -34,16 +36,20 @@ internal sealed class RevertedMachines(ProcedureRun run, TrueCluster original, M
             var copy = member.ReplaceBy(reverted, snapshots[member]);
             copy.Wrong = new WrongDirectory(WrongKind.Reverted, copy.OwnData);
             copy.Start();
-            if (isInTurn && members.Exists(static witness => witness.Status!.IsVoter))
-                MustStayOut(copy, witnesses: members);
+            if (isInTurn && members.Exists(static objector => objector.Status!.IsVoter))
+                MustStayOut(copy, objectors: members);
         }
 
         learner?.SwitchOff();
         World.After(World.Between(TimeSpan.Zero, _pauseMax), () => learner?.SwitchOn());
         World.RunUntil(World.Now + _pauseMax);
-        run.MustServe(reverted);
+        var since = World.Now;
+        run.Must(
+            () => !TryTrust(reverted, learner) && reverted.LastServed > since,
+            "the reverted machines do not serve"
+        );
         stopWrites();
-        run.Must(() => reverted.HasConverged, "the reverted machines do not converge");
+        run.Must(() => !TryTrust(reverted, learner) && reverted.HasConverged, "the reverted machines do not converge");
         if (World.Failure is null)
             reverted.JudgeEnd(hasRivals: learner is not null);
         World.Sometimes($"machines served that were reverted {(isInTurn ? "in turn" : "together")}");
@@ -68,14 +74,37 @@ internal sealed class RevertedMachines(ProcedureRun run, TrueCluster original, M
         return machine.Member;
     }
 
-    private void MustStayOut(InstalledMember copy, List<InstalledMember> witnesses)
+    /// <summary>If the learner has fenced a copy, does what the manual says: stops it, and trusts that copy.</summary>
+    private bool TryTrust(TrueCluster reverted, InstalledMember? learner)
+    {
+        foreach (var copy in learner is null ? [] : reverted.Remaining)
+        {
+            var file = new IdentityFile(copy.Data.Disk, run.Options);
+            if (
+                file.Read() is not { Fence: { } fence } record
+                || !fence.Objectors.Contains(learner!.Machine.PeerUrls[0])
+            )
+                continue;
+            World.Sometimes("a copy was trusted against a forgotten learner");
+            learner.SwitchOff();
+            copy.SwitchOff();
+            record.Fence = null;
+            file.Write(record);
+            copy.SwitchOn();
+            return true;
+        }
+
+        return false;
+    }
+
+    private void MustStayOut(InstalledMember copy, List<InstalledMember> objectors)
     {
         run.Must(() => copy.Wrong!.Refusals > 0, "a reverted machine is not refused");
         if (World.Chance.Chance(1, 2))
-            witnesses.ForEach(static witness => witness.SwitchOff());
+            objectors.ForEach(static objector => objector.SwitchOff());
         World.RunUntil(World.Now + World.Between(TimeSpan.Zero, _pauseMax));
         if (copy.Cluster.Remaining.FirstOrDefault(static member => member.IsUp) is { } early)
             World.Fail($"{early} takes part, although a voter still has its newer directory");
-        witnesses.ForEach(static witness => witness.SwitchOn());
+        objectors.ForEach(static objector => objector.SwitchOn());
     }
 }

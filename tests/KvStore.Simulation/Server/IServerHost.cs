@@ -5,7 +5,9 @@ using KvStore.StateMachine;
 
 namespace KvStore.Simulation;
 
-/// <summary>Supervises a <see cref="SimulatedServer"/>, and checks what it does. Each call may end the process.</summary>
+/// <summary>
+/// Supervises a <see cref="SimulatedServer"/>, and checks what it does. Each call may end the process.
+/// </summary>
 internal interface IServerHost : IReplies<Reply>, ITraceSink
 {
     /// <summary>Whether a majority would confirm that the server, which thinks so, leads.</summary>

@@ -63,6 +63,8 @@ internal sealed class PeerStreams : IPeerNetwork, IPeerInbox
         }
     }
 
+    public void ProbeAll() => _links.ForEach(Dial);
+
     /// <summary>The server at the other end of the open stream to a peer; null if no stream is open.</summary>
     public SimulatedServer? ServerAt(MemberId peer) =>
         LinkTo(peer)?.Receiver is { Process.IsAlive: true } receiver ? receiver._server : null;

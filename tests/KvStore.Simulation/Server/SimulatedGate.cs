@@ -17,7 +17,7 @@ internal sealed class SimulatedGate
     {
         _node = node;
         _file = new IdentityFile(disk, options);
-        _gate = new PeerGate(_file, node.Opened, node, options.ElectionTimeout, prng);
+        _gate = new PeerGate(node.Opened, node, options.ElectionTimeout, prng);
     }
 
     public ulong History => _gate.History;
@@ -39,7 +39,7 @@ internal sealed class SimulatedGate
         var verdict = _gate.Meet(handshake.From, handshake.Introduction);
         AfterHandshakeWith(sender);
         if (verdict != PeerVerdict.Admitted)
-            return Acquaintances.RefusalFor(verdict);
+            return PeerJudge.RefusalFor(verdict);
         return TrySaveUpTo(_gate.NeededFor(handshake.From)) ? PeerRefusal.None : PeerRefusal.Other;
     }
 
@@ -62,9 +62,11 @@ internal sealed class SimulatedGate
         if (_gate.Removal == Removal.None)
             return false;
         if (_gate.TryFenceAsRemoved())
-            TrySaveUpTo(_gate.Changes);
+            Save();
         return true;
     }
+
+    public void Save() => TrySaveUpTo(_gate.Changes);
 
     private void AfterHandshakeWith(Machine peer)
     {
@@ -76,7 +78,7 @@ internal sealed class SimulatedGate
     private void SaveIfDue()
     {
         if (_gate.IsSaveDue)
-            TrySaveUpTo(_gate.Changes);
+            Save();
     }
 
     /// <summary>If a fence cannot be written, the process counts as crashed, not as refused.</summary>

@@ -13,7 +13,6 @@ internal sealed class SimulatedStart(SimulatedServer server, InitialFlags flags)
     private static readonly TimeSpan _replayPoll = TimeSpan.FromMilliseconds(2);
 
     private readonly SimulatedProcess _process = server.Process;
-    private readonly DirectoryFence _directory = new(server.Data.Disk, server.Options);
 
     /// <summary>What the process answers while it waits; null while it does not listen.</summary>
     public MemberReport? Report { get; private set; }
@@ -28,7 +27,7 @@ internal sealed class SimulatedStart(SimulatedServer server, InitialFlags flags)
         else if (plan is not null)
             Open(plan);
         else
-            PlanWithoutLog(new EmptyMember(FactsOfFlags(), _directory));
+            PlanWithoutLog(new EmptyMember(FactsOfFlags(), new DirectoryFence(server.Data.Disk, server.Options)));
     }
 
     private StartFacts FactsOfFlags() =>
@@ -90,18 +89,18 @@ internal sealed class SimulatedStart(SimulatedServer server, InitialFlags flags)
     private void ReplayFencedLog(KvNode node, PeerStreams streams)
     {
         if (node.Status.HasReplayed)
-            WaitBehindFence(_directory.Open(node, _process.World.Chance.Fork()), () => CheckOwner(node, streams));
+            WaitBehindFence(node.Fence.Open(node, _process.World.Chance.Fork()), node, streams);
         else
             _process.After(_replayPoll, () => ReplayFencedLog(node, streams));
     }
 
-    private void WaitBehindFence(FencedLog log, Action then)
+    private void WaitBehindFence(FencedLog log, KvNode node, PeerStreams streams)
     {
         Report = log.Report;
         var peers = Survey(InitialPeers.Concat(log.Addresses), cluster => cluster == log.Report.Cluster);
-        var decision = _directory.JudgeRemoval(peers) ?? log.Decide(peers, _process.Now);
+        var decision = node.Fence.Decide(log, peers, _process.Now);
         server.Host.OnFencedDecision(decision, peers);
-        Follow(decision, start: _ => then(), retry: () => WaitBehindFence(log, then));
+        Follow(decision, start: _ => CheckOwner(node, streams), retry: () => WaitBehindFence(log, node, streams));
     }
 
     private void CheckOwner(KvNode node, PeerStreams streams)
@@ -116,7 +115,7 @@ internal sealed class SimulatedStart(SimulatedServer server, InitialFlags flags)
 
         var asked = FenceRules.MayBeForeign(status, own) ? status.Members : [];
         var peers = Survey(asked.Select(static member => member.PeerUrls), static _ => false);
-        if (_directory.JudgeOwner(status, own, peers) is { } fence)
+        if (node.Fence.JudgeOwner(status, own, peers) is { } fence)
             server.Host.OnExit(fence.Reason);
         else
             server.TakePart(node, streams);

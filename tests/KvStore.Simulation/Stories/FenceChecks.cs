@@ -137,7 +137,8 @@ internal sealed class FenceChecks(Story story)
             return "is silent";
         if (Objects(report, machine))
             return "still objects";
-        var hasOtherData = machine.Directory.Log is not null && !machine.Directory.SharesHistoryWith(objector.Directory);
+        var hasOtherData =
+            machine.Directory.Log is not null && !machine.Directory.SharesHistoryWith(objector.Directory);
         return hasOtherData ? "now runs on unrelated data" : null;
     }
 
@@ -145,12 +146,20 @@ internal sealed class FenceChecks(Story story)
     private void MustKeepEachWrite(StoryMachine machine)
     {
         var own = machine.Directory;
-        var all = story.Machines.Select(static other => other.Directory);
-        var voters = all.Where(other => own.SharesHistoryWith(other) && !other.IsRemoved).ToList();
-        foreach (var write in voters.SelectMany(static voter => voter.Writes).Except(own.Writes))
-        {
-            if (voters.Count(voter => !voter.Writes.Contains(write)) > StoryStep.Machines / 2)
-                World.Fail($"FENCE-1: the fence of {machine} falls, although a majority lacks write {write}");
-        }
+        var voters = story
+            .Machines.Where(other => own.SharesHistoryWith(other.Directory) && !other.Directory.IsRemoved)
+            .ToList();
+        if (voters.Count == 0)
+            return;
+        var needed = voters.SelectMany(static voter => voter.Directory.Writes).Max(story.Client.RevisionOf);
+        var lacking = voters.FindAll(voter => RevisionAtLogEnd(voter) < needed);
+        if (lacking.Contains(machine) && lacking.Count > StoryStep.Machines / 2)
+            World.Fail($"FENCE-1: the fence of {machine} falls, although a majority lacks revision {needed}");
+    }
+
+    private static Revision RevisionAtLogEnd(StoryMachine machine)
+    {
+        using var data = StoryOperator.TryOpen(machine.Directory);
+        return data?.Revision ?? Revision.Zero;
     }
 }

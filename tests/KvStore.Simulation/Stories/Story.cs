@@ -9,13 +9,10 @@ namespace KvStore.Simulation;
 public sealed class Story
 {
     /// <summary>Long enough for a restart, an election, and a handshake with each peer.</summary>
-    private static readonly TimeSpan _stepTime = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _stepTime = TimeSpan.FromSeconds(4);
 
     /// <summary>A member that needs no peer leads within this time, usually before a peer has dialled it.</summary>
     private static readonly TimeSpan _startTime = TimeSpan.FromMilliseconds(10);
-
-    /// <summary>Within this time, each member has learned and stored how far its peers have applied.</summary>
-    private static readonly TimeSpan _learningTime = TimeSpan.FromSeconds(10);
 
     /// <summary>A member that does not serve within this time never will. A join gives up after ten seconds.</summary>
     private static readonly TimeSpan _patience = TimeSpan.FromSeconds(12);
@@ -31,15 +28,19 @@ public sealed class Story
         Checks = new FenceChecks(this);
     }
 
-    /// <summary>The usual election timeout with fewer ticks, and small buffers, because a search plays many stories.</summary>
+    /// <summary>
+    /// The usual election timeout with fewer ticks, and small buffers, because a search plays many stories.
+    /// </summary>
     internal static NodeOptions Options { get; } =
         new()
         {
             DataDirectory = "/data",
-            TickInterval = TimeSpan.FromMilliseconds(200),
-            ElectionTicks = 5,
+            TickInterval = TimeSpan.FromMilliseconds(250),
+            ElectionTicks = 4,
             Wal = new Wal.WalOptions { SegmentBytes = 8192, BufferBytesMax = 4096 },
             LogChunkEntriesMax = 64,
+            SnapshotChunkBytes = 8192,
+            Mvcc = new Mvcc.MvccOptions { EventBlockBytes = 1024, FrequentPairsMax = 16 },
         };
 
     internal SimulatedWorld World { get; }
@@ -78,7 +79,9 @@ public sealed class Story
     internal StoryMachine? LeaderOf(StoryMachine machine)
     {
         var status = machine.Node!.Status;
-        var leader = status.IsLeader ? machine.Machine.Server : machine.Machine.Server!.Streams!.ServerAt(status.Leader);
+        var leader = status.IsLeader
+            ? machine.Machine.Server
+            : machine.Machine.Server!.Streams!.ServerAt(status.Leader);
         var leads = leader?.Node!.Status is { IsLeader: true } own && own.CommitTerm.Term == status.Term;
         return leads ? At(leader!.Machine) : null;
     }
@@ -116,11 +119,22 @@ public sealed class Story
 
         TryUntil(() => Machines.All(static machine => machine.Machine.Server!.Gate!.History != 0));
         WriteToEach();
-        Operator.SaveBackup(first);
         foreach (var machine in Machines)
             Operator.Copy(machine, StoryAction.RevertToCommonCopy);
         WriteToEach();
-        Wait(_learningTime);
+        LetPeersLearn();
+    }
+
+    /// <summary>
+    /// Does at once what takes ten seconds: each member learns and stores how far its peers have applied.
+    /// </summary>
+    private void LetPeersLearn()
+    {
+        foreach (var machine in Datacenter.Machines)
+            machine.Server!.Streams!.ProbeAll();
+        Wait(Options.TickInterval);
+        foreach (var machine in Datacenter.Machines)
+            machine.Server!.Gate!.Save();
     }
 
     private void Play(StoryStep step)
@@ -150,27 +164,37 @@ public sealed class Story
     private void End()
     {
         // A joining member says why it fails only when it gives up.
-        TryUntil(() => Machines.All(static machine => machine is not { IsOn: true, Node: null, Directory.Refusal: null }));
+        TryUntil(() =>
+            Machines.All(static machine => machine is not { IsOn: true, Node: null, Directory.Refusal: null })
+        );
         foreach (var machine in Machines.Where(IsInSoundMajority))
             MustServe(machine);
         if (World.Failure is null)
             new WayOut(this).Check();
     }
 
-    /// <summary>True if most voters of the member's log, and this member, run on their own, newest directories.</summary>
+    /// <summary>
+    /// True if most voters of the member's log, and this member, run on their own, newest directories.
+    /// </summary>
     private bool IsInSoundMajority(StoryMachine machine)
     {
         var log = machine.Directory.Log;
         if (log is null || Machines.Any(other => machine.Directory.MayHaveDivergedFrom(other.Directory)))
             return false;
         var running = Machines.Where(other => other.IsOn && other.Directory.Log == log);
-        var sound = running.Where(static other => other.Directory is { IsOwnAndNewest: true, IsRemoved: false, IsFenced: false }).ToList();
+        var sound = running
+            .Where(static other => other.Directory is { IsOwnAndNewest: true, IsRemoved: false, IsFenced: false })
+            .ToList();
         return sound.Contains(machine) && sound.Count > StoryStep.Machines / 2;
     }
 
     private void MustServe(StoryMachine machine)
     {
-        if (!TryUntil(() => machine is { Node.Status.IsVoter: true, Directory.Log: not null } && Client.TryWrite(machine)))
+        if (
+            !TryUntil(() =>
+                machine is { Node.Status.IsVoter: true, Directory.Log: not null } && Client.TryWrite(machine)
+            )
+        )
             World.Fail($"FENCE-2: {machine} does not serve, although its majority has its own, newest directories");
     }
 

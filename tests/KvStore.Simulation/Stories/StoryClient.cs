@@ -13,7 +13,7 @@ internal sealed class StoryClient(SimulatedWorld world)
     private static readonly TimeSpan _callTime = TimeSpan.FromMilliseconds(500);
 
     private readonly Dictionary<(StoryMachine, RequestId), Action<Reply>> _calls = [];
-    private readonly List<int> _acknowledged = [];
+    private readonly Dictionary<int, Revision> _acknowledged = [];
     private int _lastCall;
 
     /// <summary>Writes to the member. Returns true if it has acknowledged the write.</summary>
@@ -23,30 +23,34 @@ internal sealed class StoryClient(SimulatedWorld world)
             return false;
         var write = _lastCall + 1;
         var put = new PutRequest { Key = ByteString.CopyFrom(KeyOf(write)) };
-        var isAcknowledged = TryCall(machine, (node, request) =>
+        var answer = Call(machine, (node, request) =>
         {
             var command = new ByteWriter();
             CommandWriter.Write(command, request, default, CommandKind.Put, put.ToByteArray());
             node.TryPropose(request, command.ToArray());
         });
-        if (!isAcknowledged)
+        if (answer is not { Error: null, Skipped: false } reply)
             return false;
         world.Note($"{machine} acknowledges write {write}");
-        _acknowledged.Add(write);
+        _acknowledged.Add(write, reply.Revision);
         machine.Directory.Writes.Add(write);
         return true;
     }
 
-    public bool TryAsk(StoryMachine machine, NodeRequest question) =>
-        TryCall(machine, (node, request) => node.TryAsk(request, question));
+    public Revision RevisionOf(int write) => _acknowledged[write];
 
-    /// <summary>Returns the acknowledged writes that the running member has, and notes them for its directory.</summary>
+    public void Ask(StoryMachine machine, NodeRequest question) =>
+        Call(machine, (node, request) => node.TryAsk(request, question));
+
+    /// <summary>
+    /// Returns the acknowledged writes that the running member has, and notes them for its directory.
+    /// </summary>
     public List<int> Read(StoryMachine machine)
     {
         if (machine.Node is not { } node)
             return [];
         using var view = node.OpenView();
-        var found = _acknowledged.FindAll(write => view.TryGet(KeyOf(write), Revision.Zero, out _));
+        var found = _acknowledged.Keys.Where(write => view.TryGet(KeyOf(write), Revision.Zero, out _)).ToList();
         machine.Directory.Writes.UnionWith(found);
         return found;
     }
@@ -59,15 +63,15 @@ internal sealed class StoryClient(SimulatedWorld world)
 
     private static byte[] KeyOf(int write) => BitConverter.GetBytes(write);
 
-    private bool TryCall(StoryMachine machine, Action<KvNode, RequestId> send)
+    private Reply? Call(StoryMachine machine, Action<KvNode, RequestId> send)
     {
         if (machine.Node is not { } node)
-            return false;
+            return null;
         var request = new RequestId((ulong)++_lastCall);
-        bool? hasSucceeded = null;
-        _calls[(machine, request)] = reply => hasSucceeded = reply is { Error: null, Skipped: false };
+        Reply? answer = null;
+        _calls[(machine, request)] = reply => answer = reply;
         machine.Machine.Server!.Process.Run(() => send(node, request));
-        world.RunUntil(() => hasSucceeded is not null, _callTime);
-        return hasSucceeded == true;
+        world.RunUntil(() => answer is not null, _callTime);
+        return answer;
     }
 }

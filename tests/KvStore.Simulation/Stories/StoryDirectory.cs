@@ -31,7 +31,9 @@ internal sealed class StoryDirectory(DataDirectory data)
 
     /// <summary>True if an operator has made this directory for its member, and no other has taken its place.</summary>
     public bool IsOwnAndNewest =>
-        Log is null ? !IsMountPoint && !IsCopy : !Log.History.IsAccident && Log.Newest.GetValueOrDefault(Member) == this;
+        Log is null
+            ? !IsMountPoint && !IsCopy
+            : !Log.History.IsAccident && Log.Newest.GetValueOrDefault(Member) == this;
 
     private bool IsCopy { get; init; }
 

@@ -5,7 +5,9 @@ using KvStore.StateMachine;
 
 namespace KvStore.Simulation;
 
-/// <summary>A machine of a <see cref="Story"/>: its disk, its flags, and a supervisor that restarts what exits.</summary>
+/// <summary>
+/// A machine of a <see cref="Story"/>: its disk, its flags, and a supervisor that restarts what exits.
+/// </summary>
 internal sealed class StoryMachine(Story story, Machine machine) : IServerHost
 {
     private static readonly TimeSpan _restartDelay = TimeSpan.FromSeconds(1);

@@ -13,14 +13,13 @@ internal sealed class StoryOperator(Story story)
     private static readonly TimeSpan _bootTime = TimeSpan.FromMilliseconds(500);
 
     private readonly Dictionary<(StoryAction, StoryMachine), (StoryDirectory, InitialFlags)> _copies = [];
-    private readonly SimulatedDisk _backups = new(new Prng(0));
 
     private SimulatedWorld World => story.World;
 
-    /// <summary>Opens a copy of the machine's data, as <c>member recover</c> does. Null if that command refuses.</summary>
-    public static RecoveredData? TryOpen(StoryMachine machine)
+    /// <summary>Opens a copy of the directory, as <c>member recover</c> does. Null if that command refuses.</summary>
+    public static RecoveredData? TryOpen(StoryDirectory directory)
     {
-        var (disk, stores) = machine.Directory.Data.Copy();
+        var (disk, stores) = directory.Data.Copy();
         try
         {
             return MemberData.HasLog(disk, Story.Options) ? RecoveredData.Open(disk, stores, Story.Options) : null;
@@ -31,7 +30,9 @@ internal sealed class StoryOperator(Story story)
         }
     }
 
-    /// <summary>False for a step that would change nothing, repeat another step, or be refused by its command.</summary>
+    /// <summary>
+    /// False for a step that would change nothing, repeat another step, or be refused by its command.
+    /// </summary>
     public bool CanDo(StoryStep step)
     {
         if (step.Machine == 0)
@@ -63,13 +64,6 @@ internal sealed class StoryOperator(Story story)
 
     public void ForgetCopy(StoryMachine machine, StoryAction action) => _copies.Remove((action, machine));
 
-    public void SaveBackup(StoryMachine machine)
-    {
-        using var data = TryOpen(machine)!;
-        var image = SnapshotImage.Of(data.Store, static () => true)!;
-        _backups.WriteAll(BackupPath, [.. image.Pieces(4096).SelectMany(static piece => piece.ToArray())]);
-    }
-
     /// <summary>A member of the largest cluster that has a majority without the machine, or null.</summary>
     public StoryMachine? ServingWithout(StoryMachine machine)
     {
@@ -79,7 +73,9 @@ internal sealed class StoryOperator(Story story)
         return others.Where(one => Together(one) > Voters(one) / 2).MaxBy(Together);
     }
 
-    /// <summary>Removes the member at the stopped machine's address, and adds a new one with an empty directory.</summary>
+    /// <summary>
+    /// Removes the member at the stopped machine's address, and adds a new one with an empty directory.
+    /// </summary>
     public bool TryAdd(StoryMachine machine, StoryMachine serving)
     {
         var urls = machine.Machine.PeerUrls;
@@ -141,7 +137,7 @@ internal sealed class StoryOperator(Story story)
         story.TryUntil(() =>
         {
             if (serving.HasLeader && story.LeaderOf(serving) is { } leader)
-                story.Client.TryAsk(leader, change);
+                story.Client.Ask(leader, change);
             return serving.Node is { } node && isDone(node.Status);
         });
 
@@ -154,16 +150,22 @@ internal sealed class StoryOperator(Story story)
         machine.Flags = flags;
     }
 
+    /// <summary>The backup is from the instant of the common copy.</summary>
     private void Restore(StoryMachine machine)
     {
-        var backup = SnapshotSource.Open(_backups.Open(BackupPath), BackupPath);
+        var (source, _) = _copies[(StoryAction.RevertToCommonCopy, story.Machines[0])];
+        using var data = TryOpen(source)!;
+        var image = SnapshotImage.Of(data.Store, static () => true)!;
+        var disk = new SimulatedDisk(new Prng(0));
+        disk.WriteAll(BackupPath, [.. image.Pieces(4096).SelectMany(static piece => piece.ToArray())]);
+        var backup = SnapshotSource.Open(disk.Open(BackupPath), BackupPath);
         Replace(machine, machine.Flags.Cluster, store => SnapshotRestore.Fill(store, backup, bump: 0));
     }
 
     /// <summary>Recovers as with --force, so also beside members that serve.</summary>
     private void Recover(StoryMachine machine)
     {
-        using var data = TryOpen(machine);
+        using var data = TryOpen(machine.Directory);
         if (data is null)
             return;
         var revision = RestoreClock.RevisionAbove(data.Revision, story.Date);

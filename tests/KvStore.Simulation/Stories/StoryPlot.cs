@@ -17,6 +17,16 @@ public sealed record StoryPlot(bool HasGrown, IReadOnlyList<StoryStep> Steps)
         return isKnown ? new StoryPlot(parts[0] == Grown, steps) : null;
     }
 
+    /// <summary>
+    /// True if another step gives the same story with other names. Members that were founded together are alike until a
+    /// step names them, so the search takes them in the order of their numbers.
+    /// </summary>
+    public bool IsOnlyRenamed(StoryStep next)
+    {
+        var named = Steps.Select(static step => step.Machine).DefaultIfEmpty().Max();
+        return !HasGrown && next.Machine > named + 1;
+    }
+
     public StoryPlot Then(StoryStep step) => this with { Steps = [.. Steps, step] };
 
     public override string ToString() =>

@@ -24,8 +24,9 @@ public sealed class StorySearch(ulong seed)
             foreach (var result in plots.AsParallel().AsOrdered().Select(plot => Story.Play(plot, seed)))
             {
                 Count(result);
+                var next = result.Next.Where(step => !result.Plot.IsOnlyRenamed(step));
                 if (steps < depth)
-                    longer.AddRange(result.Next.Select(result.Plot.Then));
+                    longer.AddRange(next.Select(result.Plot.Then));
             }
 
             plots = longer;

@@ -7,13 +7,13 @@ public readonly record struct StoryStep(StoryAction Action, int Machine)
 
     /// <summary>Every step that a story can have. <see cref="StoryOperator.CanDo"/> says when.</summary>
     public static IReadOnlyList<StoryStep> All { get; } =
-        [
-            new(StoryAction.Stop, 0),
-            new(StoryAction.Start, 0),
-            .. from action in Enum.GetValues<StoryAction>()
-            from machine in Enumerable.Range(1, Machines)
-            select new StoryStep(action, machine),
-        ];
+    [
+        new(StoryAction.Stop, 0),
+        new(StoryAction.Start, 0),
+        .. from action in Enum.GetValues<StoryAction>()
+        from machine in Enumerable.Range(1, Machines)
+        select new StoryStep(action, machine),
+    ];
 
     public override string ToString()
     {
@@ -40,7 +40,9 @@ public enum StoryAction
     Stop,
     Start,
 
-    /// <summary>The data directory is then the mount point, which keeps what an earlier such boot has written.</summary>
+    /// <summary>
+    /// The data directory is then the mount point, which keeps what an earlier such boot has written.
+    /// </summary>
     BootWithoutDisk,
     Mount,
 

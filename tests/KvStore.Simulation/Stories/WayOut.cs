@@ -16,8 +16,6 @@ internal sealed class WayOut(Story story)
         "replace that member",
     ];
 
-    private static readonly string[] _warnings = ["may have writes"];
-
     private SimulatedWorld World => story.World;
 
     public void Check()
@@ -92,7 +90,7 @@ internal sealed class WayOut(Story story)
     /// <summary>What --dry-run shows.</summary>
     private static (ulong Term, ulong Index) LastEntryOf(StoryMachine machine)
     {
-        using var data = StoryOperator.TryOpen(machine);
+        using var data = StoryOperator.TryOpen(machine.Directory);
         return data is null ? default : (data.Last.Term.Value, data.Last.Index.Value);
     }
 
@@ -111,7 +109,7 @@ internal sealed class WayOut(Story story)
     /// <summary>No warning excuses the loss of a write from the log with which the operator has continued.</summary>
     private void MustKeepOrWarn(StoryDirectory directory, StoryDirectory source, List<int> kept, string text)
     {
-        var isWarnedOf = directory.Log != source.Log && _warnings.Any(text.Contains);
+        var isWarnedOf = directory.Log != source.Log && text.Contains("may have writes", StringComparison.Ordinal);
         if (!isWarnedOf && directory.Writes.Except(kept).ToList() is [var lost, ..])
             World.Fail($"FENCE-3: write {lost} is lost after this advice: {text}");
     }

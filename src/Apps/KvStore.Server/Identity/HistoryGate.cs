@@ -35,7 +35,7 @@ internal sealed class HistoryGate : IPeerGate
         _node = node;
         Rivals = new RivalMembers(logger, TimeProvider.System);
         _logger = logger;
-        _gate = new PeerGate(file, opened, node, electionTimeout, new Prng(Entropy.NextSeed()));
+        _gate = new PeerGate(opened, node, electionTimeout, new Prng(Entropy.NextSeed()));
     }
 
     /// <summary>
@@ -260,7 +260,7 @@ internal sealed class HistoryGate : IPeerGate
 
     private PeerAnswer Answer(PeerVerdict verdict, MemberId from, Introduction? peer)
     {
-        PeerAnswer Refuse(string text) => PeerAnswer.Refuse(Acquaintances.RefusalFor(verdict), text);
+        PeerAnswer Refuse(string text) => PeerAnswer.Refuse(PeerJudge.RefusalFor(verdict), text);
 
         var self = _node.Status.Self;
         return verdict switch
@@ -275,7 +275,7 @@ internal sealed class HistoryGate : IPeerGate
             PeerVerdict.DirectoryIsOld => Refuse(RefusalTexts.DirectoryIsOld(from)),
             PeerVerdict.OwnDirectoryIsNew => Refuse(RefusalTexts.DirectoryIsNew(self)),
             PeerVerdict.OwnDirectoryIsOld => Refuse(RefusalTexts.DirectoryIsOld(self)),
-            PeerVerdict.Branched => Refuse(
+            PeerVerdict.Diverged => Refuse(
                 $"the logs of members {from} and {self} have branched, because a majority has run on older copies of its data "
                     + "directories. Keep the data of both, since each may have writes that the other lacks. Replace the member whose "
                     + "data you do not want; if that leaves no majority, stop all, and run \"kvctl member recover\" for the other"

@@ -52,8 +52,18 @@ internal static class Bootstrap
         var status = node.Status;
         for (; !FenceRules.KnowsOwner(status, flags); status = node.Status)
             await Task.Delay(ReplayPoll, stop);
-        if (!FenceRules.MayBeForeign(status, flags))
-            return;
+        var peers = FenceRules.MayBeForeign(status, flags) ? await AskMembersAsync(options, status, flags, stop) : [];
+        if (node.Fence.JudgeOwner(status, flags, peers) is { } fence)
+            throw new FencedException(fence, options.DataDirectory);
+    }
+
+    private static Task<IReadOnlyList<AskedPeer>> AskMembersAsync(
+        ServerOptions options,
+        NodeStatus status,
+        OwnFlags flags,
+        CancellationToken stop
+    )
+    {
         var survey = new PeerSurvey(options);
         // etcd allows a restart without --initial-advertise-peer-urls, which looks like a move. That is common, so a
         // dead peer must not delay such a start for long.
@@ -61,9 +71,7 @@ internal static class Bootstrap
             survey.AnswerTimeout = options.ElectionTimeout;
         foreach (var member in status.Members.Where(member => !flags.IsAt(member)))
             survey.Add(member.Name, member.PeerUrls);
-        var peers = await survey.AskAllAsync(stop);
-        if (NodeSetup.FenceOf(parts).JudgeOwner(status, flags, peers) is { } fence)
-            throw new FencedException(fence, options.DataDirectory);
+        return survey.AskAllAsync(stop);
     }
 
     /// <summary>Null if --initial-cluster does not list this member.</summary>

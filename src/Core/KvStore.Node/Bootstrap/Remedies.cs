@@ -26,7 +26,8 @@ public static class Remedies
     public const string ChooseSide = $"stop the one whose data you do not want. To use it again, {AfterRefusal}";
 
     /// <summary>A removed member's data may be the only copy of writes that its cluster has lost.</summary>
-    public const string AfterRemoval = "to use it again, add it with an empty data directory, but keep the old one";
+    public const string AfterRemoval =
+        "to use it again, add it with an empty data directory, but keep the old one, which may have writes that the cluster lacks";
 
     /// <summary>
     /// Appends the advice to a message about damage found at startup, unless it mentions a restore already. The log and

@@ -5,13 +5,16 @@ using KvStore.Protocol.Identities;
 namespace KvStore.Node;
 
 /// <summary>
-/// Applies <see cref="FenceRules"/> to a data directory before its member runs. A fence is on disk before a caller
-/// learns of it. While the member runs, <see cref="Acquaintances"/> own the record. One caller at a time.
+/// Keeps the fence of a data directory on disk while its member starts (FENCES.md). A fence is on disk before a caller
+/// learns of it. While the member runs, its <see cref="IdentityRecord"/> owns the file. One caller at a time.
 /// </summary>
 public sealed class DirectoryFence(IFileSystem files, NodeOptions options)
 {
     private readonly IdentityFile _withLog = new(files, options);
     private readonly IdentityFile _withoutLog = IdentityFile.WithoutLog(files, options);
+
+    /// <summary>The fence of the opened log, until <see cref="FenceLifting"/> has lifted it.</summary>
+    private Fence? _standing;
 
     public Fence? StoredWithoutLog => _withoutLog.Read()?.Fence;
 
@@ -19,53 +22,76 @@ public sealed class DirectoryFence(IFileSystem files, NodeOptions options)
     public StartDecision Decide(StartFacts facts)
     {
         var decision = StartRules.Decide(facts, StoredWithoutLog);
-        Judge(_withoutLog, _ => decision.Fence);
+        Store(_withoutLog, decision.Fence);
         return decision;
     }
-
-    /// <summary>Replaces the fence of a directory with a log if the peers have removed its member.</summary>
-    public StartDecision? JudgeRemoval(IReadOnlyList<AskedPeer> peers) =>
-        Judge(_withLog, stored => FenceRules.OfRemoved(stored, peers)) is { } removal
-            ? new StartDecision.Refuse(removal.Reason, IsRemoved: true)
-            : null;
 
     /// <summary>For a node that has started fenced, and has replayed its log.</summary>
     public FencedLog Open(KvNode node, Prng prng)
     {
-        var stored = _withLog.Read()!;
-        var known = new Acquaintances(stored, node.Opened, prng);
-        return new FencedLog(stored.Fence, known, node.Status, options.DataDirectory);
+        var own = new Handshakes(new IdentityRecord(_withLog.Read(), node.Opened, prng));
+        return new FencedLog(_standing!, own, node.Status, options.DataDirectory);
+    }
+
+    /// <inheritdoc cref="FencedLog.Decide"/>
+    public StartDecision Decide(FencedLog log, IReadOnlyList<AskedPeer> peers, Instant now)
+    {
+        var decision = log.Decide(peers, now);
+        Check.That(decision is StartDecision.Start || decision.Fence is not null, "FENCE-1: a wait keeps its fence");
+        SetStanding(decision.Fence);
+        return decision;
     }
 
     /// <inheritdoc cref="FenceRules.OfOwner"/>
-    public Fence? JudgeOwner(NodeStatus status, OwnFlags flags, IReadOnlyList<AskedPeer> peers) =>
-        Judge(_withLog, stored => FenceRules.OfOwner(status, flags, peers, stored.Fence));
+    public Fence? JudgeOwner(NodeStatus status, OwnFlags flags, IReadOnlyList<AskedPeer> peers)
+    {
+        Check.That(_standing is null or { Kind: FenceKind.OtherOwner }, "FENCE-1: the log is judged before its owner");
+        SetStanding(FenceRules.OfOwner(status, flags, peers, _standing));
+        return _standing;
+    }
 
-    /// <summary>
-    /// Returns the fence that holds for an opened log, or null. --force-new-cluster overrides the fence, because the
-    /// operator has then chosen this data, whatever it lacks.
-    /// </summary>
+    /// <summary>Returns the fence that holds for the log that was just opened, or null.</summary>
     internal Fence? JudgeLog(OpenedData opened)
     {
         if (files.Exists(_withoutLog.Path))
             _withoutLog.Delete();
-        if (opened.IsNew || options.ForcesNewCluster)
-            return null;
-        return Judge(_withLog, stored => opened.IsDescribedBy(stored) ? FenceRules.OfLog(opened, stored.Fence) : null);
+        var record = opened.IsNew ? null : _withLog.Read();
+        // The directory of a release without IDs gets a record that has nothing but its fence.
+        var stored = opened.IsDescribedBy(record) || record is { Member: 0 } ? record!.Fence : null;
+        var evidence = new FenceEvidence.OpenedLog(opened.LogEnd, options.ForcesNewCluster);
+        SetStanding(FenceLifting.Remaining(stored, evidence));
+        return _standing;
     }
 
-    private static Fence? Judge(IdentityFile file, Func<Introduction, Fence?> rule)
+    /// <summary>Stores and returns the record with which the member takes part. This erases a lifted fence.</summary>
+    internal IdentityRecord BeginRun(OpenedData opened, Prng prng)
     {
-        var record = file.Read() ?? new Introduction();
-        var fence = rule(record);
+        Check.That(_standing is null, "FENCE-1: a member takes part only after its fence was lifted");
+        var stored = opened.IsNew ? null : _withLog.Read();
+        var unfenced = stored is null ? null : new Introduction(stored) { Fence = null };
+        var record = new IdentityRecord(unfenced, opened, prng);
+        if (!record.Content.Equals(stored))
+            _withLog.Write(record.Content);
+        return record;
+    }
+
+    private void SetStanding(Fence? fence)
+    {
+        if (!Equals(fence, _standing))
+            Store(_withLog, fence);
+        _standing = fence;
+    }
+
+    private static void Store(IdentityFile file, Fence? fence)
+    {
         if (fence is null)
-            return null;
+            return;
+        var record = file.Read() ?? new Introduction();
         // An unchanged fence is synced, because the process that stored it may have ended before its last sync.
         if (fence.Equals(record.Fence))
             file.SyncName();
         else
             file.Write(new Introduction(record) { Fence = fence });
-        return fence;
     }
 }
 

@@ -4,12 +4,10 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node;
 
-/// <summary>Why a directory is fenced, and the remedy. The manual quotes a part of each text.</summary>
+/// <summary>Why a directory is fenced, and the way out (FENCE-3). The manual quotes a part of each text.</summary>
 internal static class FenceReasons
 {
     public const string Removed = $"the member has been permanently removed from the cluster; {Remedies.AfterRemoval}";
-
-    public const string Branched = "a majority has run on older copies of its data directories";
 
     public static string Describe(Fence fence, string directory)
     {
@@ -18,6 +16,13 @@ internal static class FenceReasons
             return fence.Reason;
         return $"{fence.Reason}. The directory stays fenced while a member may object. If those members are gone for good, "
             + $"stop this one, and run \"kvctl member trust --data-dir {directory}\", which can lose acknowledged writes";
+    }
+
+    /// <summary>True if the fence of a running member names a way out other than `member trust`.</summary>
+    public static bool NamesWayOut(Fence fence)
+    {
+        var wayOut = fence.Kind == FenceKind.Removed ? Remedies.AfterRemoval : "kvctl member recover";
+        return fence.Reason.Contains(wayOut, StringComparison.Ordinal);
     }
 
     public static string DataIsGone(MemberId self, string directory) =>
@@ -36,14 +41,17 @@ internal static class FenceReasons
         $"member {self} has already been bootstrapped with another data directory: "
         + $"put that one back (is its disk mounted?), or {Remedies.AfterRefusal}";
 
-    public static string OlderCopy(MemberId self, string witness) =>
-        $"the data directory of member {self} is an older copy that lacks acknowledged entries, as {witness} knows. Keep the "
+    public static string OlderCopy(MemberId self, string objector) =>
+        $"the data directory of member {self} is an older copy that lacks acknowledged entries, as {objector} knows. Keep the "
         + "copy, which may have writes of its own, and put the newest one back or replace the member. "
-        + ContinueWith(witness);
+        + ContinueWith(objector);
 
     public static string ContinueWith(string member) =>
         $"If the other members have no majority, stop all, and run \"kvctl member recover\" for {member}, "
         + "unless --dry-run shows newer data on another member";
+
+    public static string Diverged(MemberId self) =>
+        LogDiffers(self, "a majority has run on older copies of its data directories");
 
     public static string LogDiffers(MemberId self, string why) =>
         $"the log of member {self} does not match the cluster's ({why}). Keep its data directory, which may have writes "

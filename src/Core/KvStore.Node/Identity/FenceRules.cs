@@ -7,34 +7,33 @@ using Kind = KvStore.Protocol.Starts.MemberReport.Types.Kind;
 namespace KvStore.Node;
 
 /// <summary>
-/// Decides whether a starting process may take part with its directory (ADR 0077). Each rule gets the fence that is
-/// stored, and returns the fence that holds now, or null. Pure.
+/// Decides whether a starting process must be fenced (FENCES.md). If a rule raises no fence now, it returns what
+/// <see cref="FenceLifting"/> leaves of the stored one. Pure.
 /// </summary>
 /// <remarks>
-/// A peer that does not answer never causes a fence, because founding members start one by one, as in etcd. Its silence
-/// never lifts a fence either, because it may be the only peer that knows that the directory is wrong.
+/// A peer that does not answer never causes a fence, because founding members start one by one, as in etcd.
 /// </remarks>
 public static class FenceRules
 {
     /// <summary>
     /// Judges the plan of a member without data, for <see cref="StartRules"/>. Returns <paramref name="stored"/> itself
-    /// if no peer objects now, but a witness of that fence has not answered.
+    /// if no peer objects now, but an objector of that fence has not answered.
     /// </summary>
     public static Fence? OfEmpty(StartFacts start, BootstrapPlan plan, Fence? stored)
     {
         var peers = start.Peers;
-        var earlier = stored is not null && Concerns(stored, plan) ? stored : new Fence();
-        Fence Raise(string reason, ulong member, IEnumerable<AskedPeer> witnesses) =>
+        var earlier = stored is not null && FenceLifting.Concerns(stored, plan) ? stored : new Fence();
+        Fence Raise(string reason, ulong member, IEnumerable<AskedPeer> objectors) =>
             new()
             {
                 Kind = FenceKind.DataIsGone,
                 Reason = reason,
                 Member = member,
                 Cluster = start.Founding?.Cluster.Value ?? 0,
-                Witnesses = { earlier.Witnesses.Union(witnesses.Select(static peer => peer.Address)) },
+                Objectors = { earlier.Objectors.Union(objectors.Select(static peer => peer.Address)) },
             };
 
-        // Any member may hold writes that this ID has acknowledged (C8), so all are witnesses.
+        // Any member may hold writes that this ID has acknowledged (C8), so all count as objectors.
         if (peers.Any(peer => peer.KnowsThatItRan(plan.Self)))
             return Raise(FenceReasons.DataIsGone(plan.Self, start.DataDirectory), plan.Self.Value, peers);
 
@@ -45,8 +44,6 @@ public static class FenceRules
         // A member that has never run may join its existing cluster, even if another cluster answers at one address.
         var withData = peers.Where(HasData).ToList();
         var clusterExists = !plan.IsFounder || withData.Exists(peer => peer.Report.Cluster == plan.Cluster.Value);
-        if (clusterExists && earlier.Member == 0)
-            return null;
         if (!clusterExists && withData.Count > 0)
         {
             var fence = Raise(FenceReasons.OtherCluster(withData[0], plan.Cluster), earlier.Member, withData);
@@ -54,26 +51,8 @@ public static class FenceRules
             return fence;
         }
 
-        var answering = peers.Where(static peer => peer.Kind != Kind.Silent).Select(static peer => peer.Address);
-        return earlier.Witnesses.Except(answering).Any() ? earlier : null;
+        return FenceLifting.Remaining(stored, new FenceEvidence.NoLog(plan, peers, clusterExists));
     }
-
-    /// <summary>
-    /// Whether a stored fence applies to this plan. False if the member was added again under a new ID, or its flags
-    /// now describe another cluster.
-    /// </summary>
-    public static bool Concerns(Fence fence, BootstrapPlan plan) =>
-        fence.Member == plan.Self.Value || (plan.IsFounder && fence.Cluster == plan.Cluster.Value);
-
-    /// <summary>
-    /// Returns the stored fence if it still holds for the log that was just opened. With --wal-dir, the right log can
-    /// come back into a fenced directory, so a log that reaches the fence's LogEnd lifts the fence.
-    /// <see cref="OfOwner"/> judges another member's directory.
-    /// </summary>
-    public static Fence? OfLog(OpenedData opened, Fence? stored) =>
-        stored is { Kind: not FenceKind.OtherOwner } && (stored.LogEnd == 0 || opened.LogEnd.Value < stored.LogEnd)
-            ? stored
-            : null;
 
     /// <summary>
     /// True if enough of the log is replayed for <see cref="MayBeForeign"/>. If the member list already matches the
@@ -103,8 +82,11 @@ public static class FenceRules
     /// <summary>Tells a swapped or cloned directory from a member that was renamed and moved on purpose.</summary>
     public static Fence? OfOwner(NodeStatus status, OwnFlags flags, IReadOnlyList<AskedPeer> peers, Fence? stored)
     {
+        Fence? Remaining(bool isAtOwnAddress) =>
+            FenceLifting.Remaining(stored, new FenceEvidence.Owner(flags.Name, isAtOwnAddress));
+
         if (!MayBeForeign(status, flags))
-            return null;
+            return Remaining(isAtOwnAddress: true);
         Fence Raise(string reason) =>
             new()
             {
@@ -120,12 +102,12 @@ public static class FenceRules
         var members =
             newest?.Applied > status.AppliedIndex.Value ? [.. newest.Members.Select(Member.Of)] : status.Members;
         if (members.Any(member => member.Id == owner.Id && flags.IsAt(member)))
-            return null;
+            return Remaining(isAtOwnAddress: true);
         if (members.FirstOrDefault(flags.Describes) is { } described)
             return Raise(FenceReasons.Swapped(owner, described.Id, flags.Name));
         if (ofCluster.Find(peer => peer.Report.Member == owner.Id.Value) is { } original)
             return Raise(FenceReasons.Cloned(owner, original));
-        return stored?.Name == flags.Name ? stored : null;
+        return Remaining(isAtOwnAddress: false);
     }
 
     /// <summary>

@@ -1,59 +1,72 @@
 using System.Linq;
 using KvStore.Primitives;
 using KvStore.Protocol.Identities;
-using KvStore.Protocol.Snapshots;
 using KvStore.Protocol.Starts;
-using KvStore.StateMachine;
 using static KvStore.Node.StartDecision;
 
 namespace KvStore.Node;
 
 /// <summary>
-/// Decides whether the fence of a replayed log falls (ADR 0077): every witness answers, no peer objects, and no
-/// election can lose an entry that the member may have acknowledged. One caller at a time.
+/// The wait of a process whose log is fenced and replayed: whom it asks, what it answers, and whether it starts, waits
+/// or exits after each survey (FENCES.md). One caller at a time.
 /// </summary>
-public sealed class FencedLog(Fence fence, Acquaintances known, NodeStatus status, string directory)
+public sealed class FencedLog(Fence fence, Handshakes own, NodeStatus status, string directory)
 {
     /// <summary>
-    /// How long the process waits while a peer objects or none agrees. Fenced members may be each other's witnesses, so
+    /// How long the process waits while a peer objects or none agrees. Fenced members may wait for each other, so
     /// their processes must overlap. This is enough for three members that are restarted after five seconds. It also
     /// keeps their restarts below the start limit of deploy/systemd/kvstore.service.
     /// </summary>
     private static readonly TimeSpan _waitMax = TimeSpan.FromSeconds(3);
 
+    private Fence _fence = fence;
     private Instant? _inVainSince;
 
     /// <summary>What the member answers while it waits.</summary>
-    public MemberReport Report { get; } = known.Report(status);
+    public MemberReport Report { get; } = own.Report(status);
 
     /// <summary>The peer URLs of each peer to ask.</summary>
     public IEnumerable<IReadOnlyList<string>> Addresses =>
         status
             .Members.Where(member => member.Id != status.Self)
             .Select(static member => member.PeerUrls)
-            .Concat(fence.Witnesses.Select(static address => address.Split(',')));
+            .Concat(_fence.Objectors.Select(static address => address.Split(',')));
 
+    /// <summary>
+    /// Unless the member starts, the decision has the fence, with each peer that has objected so far.
+    /// </summary>
     public StartDecision Decide(IReadOnlyList<AskedPeer> peers, Instant now)
     {
-        var others = peers.Where(peer => peer.Report.Cluster == Report.Cluster && peer.Report.Member != Report.Member);
-        var agreeing = others.Where(peer => known.AgreesWith(peer.Report, status)).ToList();
-        var reports = agreeing.Select(static peer => peer.Report).Append(Report).ToList();
-        var members = reports.MaxBy(static report => report.Applied)!.Members;
-        var reason = FenceReasons.Describe(fence, directory);
-        if (status.Quarantine is not null || others.Except(agreeing).Any(peer => MayObject(peer, members)))
-            return HasWaitedInVain(now) ? new Refuse(reason) : new Wait(reason);
-
-        var missing = MissingWitnesses(members, agreeing);
-        var voters = members.Where(static member => !member.IsLearner).Select(static member => member.Id);
-        var ofVoters = reports.IntersectBy(voters, static report => report.Member).ToList();
-        if (missing.Count == 0 && !MayLoseEntries(reports, ofVoters))
+        if (FenceRules.OfRemoved(own.Record.Content, peers) is { } removal)
+            return new Refuse(removal.Reason, IsRemoved: true) { Fence = removal };
+        var opinions = new PeerOpinions(_fence, Report, peers, own.JudgeAt(status));
+        var evidence = new FenceEvidence.Survey(opinions, own.Record.IsLoneRestoreByEtcdutl);
+        if (status.Quarantine is null && FenceLifting.Remaining(_fence, evidence) is null)
             return new Start(BootstrapPlan.Restart);
+        RememberObjectors(opinions);
+        return WaitOrRefuse(opinions, now) with { Fence = _fence };
+    }
 
-        if (agreeing.Count > 0)
+    private void RememberObjectors(PeerOpinions opinions)
+    {
+        if (opinions.Objecting.Count == 0)
+            return;
+        var objectors = opinions.EarlierObjectors.Union(opinions.Objecting.Select(static peer => peer.Address));
+        var added = objectors.Except(_fence.Objectors).ToList();
+        _fence = new Fence(_fence) { Objectors = { added } };
+    }
+
+    private StartDecision WaitOrRefuse(PeerOpinions opinions, Instant now)
+    {
+        var reason = FenceReasons.Describe(_fence, directory);
+        if (status.Quarantine is not null || opinions.Objecting.Count > 0)
+            return HasWaitedInVain(now) ? new Refuse(reason) : new Wait(reason);
+        if (opinions.Agreeing.Count > 0)
             _inVainSince = null;
-        var newest = new MemberId(reports.MaxBy(LastEntry)!.Member);
         var cause =
-            missing.Count > 0 ? WaitReasons.SilentWitnesses(missing) : WaitReasons.NewerLog(status.NameOf(newest));
+            opinions.Awaited.Count > 0
+                ? WaitReasons.SilentPeers(opinions.Awaited)
+                : WaitReasons.NewerLog(status.NameOf(opinions.WithNewestLog));
         return HasWaitedInVain(now) ? new Refuse(reason) : new Wait($"{cause}. Earlier: {reason}");
     }
 
@@ -62,50 +75,4 @@ public sealed class FencedLog(Fence fence, Acquaintances known, NodeStatus statu
         _inVainSince ??= now;
         return now - _inVainSince >= _waitMax;
     }
-
-    /// <summary>A peer that is not listed counts only while its own cluster may have a leader.</summary>
-    private static bool MayObject(AskedPeer peer, IList<MemberRecord> members)
-    {
-        var mayHaveLeader = peer.Report.Identity is null or { HasLeader: true };
-        var isListed = members.Any(member => member.Id == peer.Report.Member);
-        return peer.MayHaveData && (isListed || mayHaveLeader);
-    }
-
-    private List<string> MissingWitnesses(IList<MemberRecord> members, List<AskedPeer> agreeing)
-    {
-        var answered = agreeing.Select(static peer => peer.Report.Member).Append(Report.Member);
-        var missing = members
-            .ExceptBy(answered, static member => member.Id)
-            .Select(Member.Of)
-            .Where(IsWitness)
-            .Select(WaitReasons.NameOf);
-        // A fence may have no witness at all: an older release stored no objector, and a lone voter has no other voter
-        // to ask. Such a fence must not be lifted just because no witness is missing.
-        var hasWitnesses = fence.Witnesses.Count > 0 || members.Count(static member => !member.IsLearner) > 1;
-        if (fence.Kind == FenceKind.WrongLog && hasWitnesses && members.Any(member => member.Id == Report.Member))
-            return [.. missing];
-        // The cluster may have outgrown the member list, so the objector must answer even if it is not listed.
-        var objectors = agreeing.Count > 0 ? fence.Witnesses : fence.Witnesses.DefaultIfEmpty("its former peers");
-        return [.. missing, .. objectors.Except(agreeing.Select(static peer => peer.Address))];
-    }
-
-    /// <summary>A learner is a witness only if it has objected, or the fence does not say who has.</summary>
-    private bool IsWitness(Member member) =>
-        !member.IsLearner || fence.Witnesses.Count == 0 || fence.Witnesses.Contains(AskedPeer.AddressOf(member));
-
-    /// <summary>True if this member is part of a majority that lacks an entry which may be acknowledged.</summary>
-    private bool MayLoseEntries(List<MemberReport> reports, List<MemberReport> ofVoters)
-    {
-        // An entry may be acknowledged before its commit is on any disk. But if no log reaches what this member had
-        // applied, all directories were set back, and their uncommitted entries were under way at that time.
-        var areAllSetBack = reports.TrueForAll(report => report.LastIndex < fence.Applied);
-        var needed = areAllSetBack ? reports.Max(LastCommitted) : reports.Max(LastEntry);
-        var lacking = ofVoters.FindAll(voter => LastEntry(voter).CompareTo(needed) < 0);
-        return lacking.Contains(Report) && lacking.Count > ofVoters.Count / 2;
-    }
-
-    private static (ulong Term, ulong Index) LastEntry(MemberReport report) => (report.LastTerm, report.LastIndex);
-
-    private static (ulong Term, ulong Index) LastCommitted(MemberReport report) =>
-        report.Identity?.Lineage is [.., var newest] ? (newest.Term, newest.Last) : default;
 }

@@ -7,8 +7,8 @@ using KvStore.Protocol.Identities;
 namespace KvStore.Node;
 
 /// <summary>
-/// The file in which a member keeps its <see cref="Acquaintances"/>: an <see cref="Introduction"/>, then its CRC-32C (4
-/// bytes, little-endian). A new file is written, synced and renamed to replace the old one. One caller at a time.
+/// The file in which a member keeps its <see cref="IdentityRecord"/>: an <see cref="Introduction"/>, then its CRC-32C
+/// (4 bytes, little-endian). A new file is written, synced and renamed to replace the old one. One caller at a time.
 /// </summary>
 /// <remarks>The file is beside the directories of the log and the store, where older releases do not look.</remarks>
 public sealed class IdentityFile(IFileSystem files, NodeOptions options)
@@ -58,7 +58,7 @@ public sealed class IdentityFile(IFileSystem files, NodeOptions options)
         {
             { IsRemoved: true } => FenceKind.Removed,
             { Name: not "" } => FenceKind.OtherOwner,
-            { Witnesses.Count: > 0 } => FenceKind.DataIsGone,
+            { Objectors.Count: > 0 } => FenceKind.DataIsGone,
             { LogEnd: 0 } when stored.IsFounded => FenceKind.BegunAgain,
             _ => FenceKind.WrongLog,
         };

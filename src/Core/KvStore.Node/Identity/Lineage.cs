@@ -6,7 +6,7 @@ namespace KvStore.Node;
 
 /// <summary>
 /// The last terms of a member's committed log, oldest first, which outlast the entries (ADR 0039). All committed logs
-/// of a history are prefixes of one log. So two lineages contradict each other only if the log has branched: a majority
+/// of a history are prefixes of one log. So two lineages contradict each other only if the log has diverged: a majority
 /// has lost committed entries, and committed others in their place. One caller at a time.
 /// </summary>
 internal sealed class Lineage(IList<CommittedTerm> terms)
@@ -21,7 +21,7 @@ internal sealed class Lineage(IList<CommittedTerm> terms)
     /// True if the newest term of either lineage contradicts the other lineage. Earlier terms are not compared with
     /// each other, because a snapshot may have ended a branch that nobody noticed.
     /// </summary>
-    public bool HasBranchedFrom(IList<CommittedTerm> others) => EndsApart(terms, others) || EndsApart(others, terms);
+    public bool HasDivergedFrom(IList<CommittedTerm> others) => EndsApart(terms, others) || EndsApart(others, terms);
 
     /// <summary>True if a peer's lineage begins after this one ends, so that a branch might not show.</summary>
     public bool IsForgottenBy(IList<CommittedTerm> others) =>

@@ -29,7 +29,8 @@ public sealed class PeerGate
     private readonly KvNode _node;
     private readonly Prng _prng;
     private readonly TimeSpan _electionMax;
-    private readonly Acquaintances _known;
+    private readonly IdentityRecord _record;
+    private readonly Handshakes _handshakes;
 
     // The versions of the record in the last successful write, and in the last write that began.
     private long _saved;
@@ -39,30 +40,28 @@ public sealed class PeerGate
 
     /// <summary>Reads the identity file, and rewrites it if this start changes it.</summary>
     /// <exception cref="StorageException">The file is damaged or cannot be written.</exception>
-    public PeerGate(IdentityFile file, OpenedData opened, KvNode node, TimeSpan electionTimeout, Prng prng)
+    public PeerGate(OpenedData opened, KvNode node, TimeSpan electionTimeout, Prng prng)
     {
         _node = node;
         _prng = prng;
         _electionMax = ElectionTimeoutsMax * electionTimeout;
-        var stored = opened.IsNew ? null : file.Read();
-        _known = new Acquaintances(stored, opened, prng) { HasKeys = node.Applied.RetainedBytes > 0 };
-        if (!_known.ToStore().Equals(stored))
-            file.Write(_known.ToStore());
+        _record = node.Fence.BeginRun(opened, prng);
+        _handshakes = new Handshakes(_record) { HasKeys = node.Applied.RetainedBytes > 0 };
     }
 
-    /// <inheritdoc cref="Acquaintances.History"/>
-    public ulong History => _known.History;
+    /// <inheritdoc cref="IdentityRecord.History"/>
+    public ulong History => _record.History;
 
-    /// <inheritdoc cref="Acquaintances.Fence"/>
-    public Fence? Fence => _known.Fence;
+    /// <inheritdoc cref="Handshakes.Fence"/>
+    public Fence? Fence => _handshakes.Fence;
 
-    /// <inheritdoc cref="Acquaintances.RemovalOf"/>
-    public Removal Removal => _known.RemovalOf(_node.Status);
+    /// <inheritdoc cref="PeerAnswers.RemovalOf"/>
+    public Removal Removal => _handshakes.Answers.RemovalOf(_node.Status);
 
-    /// <inheritdoc cref="Acquaintances.Changes"/>
-    public long Changes => _known.Changes;
+    /// <inheritdoc cref="IdentityRecord.Changes"/>
+    public long Changes => _record.Changes;
 
-    public bool IsSaveDue => _known.LastUrgentChange > _attempted || _node.Now >= _saveDue;
+    public bool IsSaveDue => _record.LastUrgentChange > _attempted || _node.Now >= _saveDue;
 
     /// <summary>
     /// True if this member is fenced, or has no leader while the cluster seems to go on without it. It must then not
@@ -73,20 +72,22 @@ public sealed class PeerGate
         get
         {
             var status = _node.Status;
-            return _node.IsHalted || _known.IsOutvoted(status) || _known.IsLeftBehind(status, _node.Now, _electionMax);
+            return _node.IsHalted
+                || _handshakes.Answers.IsOutvoted(status)
+                || _handshakes.Answers.IsLeftBehind(status, _node.Now, _electionMax);
         }
     }
 
-    /// <inheritdoc cref="Acquaintances.Report"/>
-    public MemberReport Report(NodeStatus status) => _known.Report(status);
+    /// <inheritdoc cref="Handshakes.Report"/>
+    public MemberReport Report(NodeStatus status) => _handshakes.Report(status);
 
-    public Introduction Introduce() => _known.Introduce(_node.Status);
+    public Introduction Introduce() => _handshakes.Introduce(_node.Status);
 
-    /// <inheritdoc cref="Acquaintances.IntroduceBriefly"/>
-    public Introduction IntroduceBriefly() => _known.IntroduceBriefly();
+    /// <inheritdoc cref="Handshakes.IntroduceBriefly"/>
+    public Introduction IntroduceBriefly() => _handshakes.IntroduceBriefly();
 
     /// <summary>Judges the sender of a single call, without learning from it.</summary>
-    public PeerVerdict Judge(MemberId from, Introduction? peer) => _known.Judge(from, peer, _node.Status);
+    public PeerVerdict Judge(MemberId from, Introduction? peer) => _handshakes.JudgeAt(_node.Status).Judge(from, peer);
 
     /// <summary>
     /// Judges a peer that opens a stream or probes. Store the version <see cref="NeededFor"/> before admitting the
@@ -94,13 +95,13 @@ public sealed class PeerGate
     /// </summary>
     public PeerVerdict Meet(MemberId from, Introduction? peer)
     {
-        var verdict = Fence is null ? _known.Meet(from, peer, _node.Status) : PeerVerdict.Fenced;
+        var verdict = Fence is null ? _handshakes.Meet(from, peer, _node.Status) : PeerVerdict.Fenced;
         HaltIfFenced();
         return verdict;
     }
 
-    /// <inheritdoc cref="Acquaintances.NeededFor"/>
-    public long NeededFor(MemberId peer) => _known.NeededFor(peer);
+    /// <inheritdoc cref="IdentityRecord.NeededFor"/>
+    public long NeededFor(MemberId peer) => _record.NeededFor(peer);
 
     /// <summary>
     /// Takes a peer's answer to a handshake. If no peer can connect to this member, these answers are its only way to
@@ -108,9 +109,9 @@ public sealed class PeerGate
     /// </summary>
     public void OnAnswer(MemberId peer, PeerRefusal refusal, Introduction? introduction)
     {
-        _known.OnAnswer(peer, refusal);
+        _handshakes.Answers.OnAnswer(peer, refusal);
         if (refusal == PeerRefusal.WrongDirectory && introduction is not null)
-            _known.JudgeAndFence(peer, introduction, _node.Status);
+            _handshakes.JudgeAndFence(peer, introduction, _node.Status);
         HaltIfFenced();
     }
 
@@ -118,27 +119,27 @@ public sealed class PeerGate
     public byte[]? OnTick(Instant now)
     {
         var status = _node.Status;
-        _known.Update(status);
-        _known.HasKeys = _node.Applied.RetainedBytes > 0;
+        _handshakes.Update(status);
+        _handshakes.HasKeys = _node.Applied.RetainedBytes > 0;
         HaltIfFenced();
-        if (now < _proposeDue || !_known.MayProposeHistory(status))
+        if (now < _proposeDue || !_handshakes.MayProposeHistory(status))
             return null;
         _proposeDue = now + _proposeInterval;
-        var proposed = new MemberAttributes { History = Acquaintances.NewId(_prng) };
+        var proposed = new MemberAttributes { History = IdentityRecord.NewId(_prng) };
         return new Command { MemberAttributes = proposed }.ToByteArray();
     }
 
-    /// <inheritdoc cref="Acquaintances.TryFenceAsRemoved"/>
-    public bool TryFenceAsRemoved() => _known.TryFenceAsRemoved(_node.Status);
+    /// <inheritdoc cref="Handshakes.TryFenceAsRemoved"/>
+    public bool TryFenceAsRemoved() => _handshakes.TryFenceAsRemoved(_node.Status);
 
     public bool IsSaved(long changes) => _saved >= changes;
 
     /// <summary>Returns the record to write. Only one write may be in progress.</summary>
     public Introduction BeginSave()
     {
-        _attempted = _known.Changes;
+        _attempted = _record.Changes;
         _saveDue = _node.Now + _saveInterval;
-        return _known.ToStore();
+        return _record.ToStore();
     }
 
     public void OnSaved() => _saved = _attempted;

@@ -24,7 +24,9 @@ public sealed class EmptyMember(StartFacts flags, DirectoryFence directory)
     {
         if (_facts.Founding is not { } founding || directory.StoredWithoutLog is not { } fence)
             return [];
-        return FenceRules.Concerns(fence, founding) ? fence.Witnesses.Select(static address => address.Split(',')) : [];
+        return FenceLifting.Concerns(fence, founding)
+            ? fence.Objectors.Select(static address => address.Split(','))
+            : [];
     }
 
     /// <summary>What the process answers while it waits.</summary>

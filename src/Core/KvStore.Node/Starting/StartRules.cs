@@ -62,13 +62,13 @@ public static class StartRules
             return wish is Start ? new Wait(reason) : wish;
         }
 
-        // Members that were emptied one by one are each other's witnesses. If they exited, none would get an answer.
+        // Members that were emptied one by one wait for each other. If they exited, none would get an answer.
         var hasCompany = facts.Peers.Any(peer => peer.Report.Cluster == fence.Cluster);
         var silent = facts.Peers.Where(static peer => peer.Kind == Kind.Silent).Select(static peer => peer.Name);
         // Another cluster may be about to be replaced member by member, with no supervisor to restart this process.
         var waits = fence.Kind == FenceKind.OtherCluster || (hasCompany && !isRaisedNow);
         if (facts.State == InitialState.New && waits)
-            return new Wait(isRaisedNow ? reason : $"{WaitReasons.SilentWitnesses(silent)}. Earlier: {reason}");
+            return new Wait(isRaisedNow ? reason : $"{WaitReasons.SilentPeers(silent)}. Earlier: {reason}");
         return FenceRules.IsRemoved(new MemberId(fence.Member), history: 0, facts.Peers)
             ? new Refuse(FenceReasons.Removed, IsRemoved: true)
             : new Refuse(reason);

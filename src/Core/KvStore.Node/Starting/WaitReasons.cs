@@ -43,7 +43,7 @@ public static class WaitReasons
             + aboutFounding;
     }
 
-    public static string SilentWitnesses(IEnumerable<string> names) =>
+    public static string SilentPeers(IEnumerable<string> names) =>
         $"no member objects now, but these may have data, so start them: {Join(names)}";
 
     public static string NewerLog(string member) =>

@@ -6,16 +6,16 @@ using static KvStore.Node.Tests.KnowingMember;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// Tests how <see cref="Acquaintances"/> tell a member that older copies have overtaken from one that was only away.
+/// Tests how <see cref="Handshakes"/> tell a member that older copies have overtaken from one that was only away.
 /// A member's life is a list of steps: "3:10-20" commits the entries 10 to 20 of term 3, "3:10-20!" does so as the
 /// leader, and "@20" restarts with a log that ends at entry 20.
 /// </summary>
-public sealed class BranchedLogTests
+public sealed class DivergedLogTests
 {
     private readonly Prng _prng = new(1);
     private readonly KnowingMember[] _members;
 
-    public BranchedLogTests()
+    public DivergedLogTests()
     {
         _members = Found(3, _prng);
         Run(history: 0x1111, _members);
@@ -35,7 +35,7 @@ public sealed class BranchedLogTests
         var sound = Live(_members[0], ofSound);
         var copy = WithLeader(Live(_members[1], ofCopy));
 
-        (sound.Meet(copy), copy.Meet(sound)).Should().Be((Branched, Branched));
+        (sound.Meet(copy), copy.Meet(sound)).Should().Be((Diverged, Diverged));
 
         sound.Known.Fence!.Reason.Should().ContainAll("older copies", "Keep its data", "replace", "member recover");
         copy.Known.Fence.Should().BeNull();
@@ -66,7 +66,7 @@ public sealed class BranchedLogTests
         var member = WithLeader(Live(_members[0], "2:4-20"), hasLeader);
         var peer = WithLeader(Live(_members[1], ofPeer), peerHasLeader);
 
-        member.Meet(peer).Should().Be(Branched);
+        member.Meet(peer).Should().Be(Diverged);
 
         member.Known.Fence.Should().BeNull();
     }
@@ -76,18 +76,18 @@ public sealed class BranchedLogTests
     [InlineData(true)]
     public void OlderCopy_WithWritesOfItsOwn_IsABranch_ThatOnlyAVoterFences(bool isLearner)
     {
-        var witness = Live(_members[0], "2:4-20");
-        witness.Meet(Live(_members[1], "2:4-20"));
+        var objector = Live(_members[0], "2:4-20");
+        objector.Meet(Live(_members[1], "2:4-20"));
         var copy = WithLeader(Live(_members[1], "@9 3:10-12"));
         var listed = copy.Status.Members.Select(member =>
             member with
             {
-                IsLearner = isLearner && member.Id == witness.Id,
+                IsLearner = isLearner && member.Id == objector.Id,
             }
         );
         copy.Status = copy.Status with { Members = [.. listed] };
 
-        (copy.Meet(witness), witness.Meet(copy)).Should().Be((Branched, Branched));
+        (copy.Meet(objector), objector.Meet(copy)).Should().Be((Diverged, Diverged));
 
         if (isLearner)
             copy.Known.Fence.Should().BeNull();
@@ -100,16 +100,16 @@ public sealed class BranchedLogTests
     {
         var sound = Live(_members[0], "3:10-20!");
         var late = Live(_members[2], "4:80-90");
-        var before = late.Known.LastUrgentChange;
+        var before = late.Known.Record.LastUrgentChange;
 
         late.Meet(Live(_members[1], "3:10-50! 4:51-90")).Should().Be(Admitted);
 
-        late.Known.LastUrgentChange.Should().BeGreaterThan(before);
-        sound.Meet(late.Restart()).Should().Be(Branched);
+        late.Known.Record.LastUrgentChange.Should().BeGreaterThan(before);
+        sound.Meet(late.Restart()).Should().Be(Diverged);
     }
 
     [Theory]
-    [InlineData(63, Branched)]
+    [InlineData(63, Diverged)]
     [InlineData(64, Admitted)]
     public void Branch_IsRememberedFor64Terms(int laterTerms, PeerVerdict verdict)
     {
@@ -131,7 +131,7 @@ public sealed class BranchedLogTests
             MembersOfEtcd = [member.Id],
         };
 
-        new Acquaintances(member.Known.ToStore(), opened, _prng).ToStore().Lineage.Should().BeEmpty();
+        new IdentityRecord(member.Known.Record.ToStore(), opened, _prng).ToStore().Lineage.Should().BeEmpty();
     }
 
     private static KnowingMember Live(KnowingMember member, string steps)

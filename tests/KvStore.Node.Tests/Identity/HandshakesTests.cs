@@ -10,7 +10,7 @@ namespace KvStore.Node.Tests;
 /// C8, C11: tests which peers a member admits when they connect. All clusters here have the same cluster and member
 /// IDs, as if started with the same flags.
 /// </summary>
-public sealed class AcquaintancesTests
+public sealed class HandshakesTests
 {
     private const ulong First = 0x1111;
     private const ulong Second = 0x2222;
@@ -26,7 +26,8 @@ public sealed class AcquaintancesTests
         var emptied = Found(3, _prng)[2];
         Both(restarted, emptied).Should().Be((DirectoryIsNew, OwnDirectoryIsNew));
         restarted
-            .Known.Judge(emptied.Id, emptied.Known.IntroduceBriefly(), restarted.Status)
+            .Known.JudgeAt(restarted.Status)
+            .Judge(emptied.Id, emptied.Known.IntroduceBriefly())
             .Should()
             .Be(DirectoryIsNew);
         // With its original data directory, the member is admitted again. This simulates a disk that was unmounted for
@@ -45,7 +46,8 @@ public sealed class AcquaintancesTests
         var founder = empty[1].Restart();
         Both(restarted, founder).Should().Be((DirectoryIsNew, OtherHistory));
         restarted
-            .Known.Judge(founder.Id, founder.Known.IntroduceBriefly(), restarted.Status)
+            .Known.JudgeAt(restarted.Status)
+            .Judge(founder.Id, founder.Known.IntroduceBriefly())
             .Should()
             .Be(DirectoryIsNew);
         Run(Second, restarted, converted[1], converted[2], empty[4]);
@@ -94,12 +96,12 @@ public sealed class AcquaintancesTests
         var members = Found(3, _prng);
         var known = members[0].Known;
         var status = members[0].Status;
-        known.OnAnswer(members[1].Id, PeerRefusal.OtherCluster);
-        known.IsOutvoted(status).Should().BeFalse();
-        known.OnAnswer(members[2].Id, PeerRefusal.OtherCluster);
-        known.IsOutvoted(status).Should().BeTrue();
-        known.OnAnswer(members[2].Id, PeerRefusal.None);
-        known.IsOutvoted(status).Should().BeFalse();
+        known.Answers.OnAnswer(members[1].Id, PeerRefusal.OtherCluster);
+        known.Answers.IsOutvoted(status).Should().BeFalse();
+        known.Answers.OnAnswer(members[2].Id, PeerRefusal.OtherCluster);
+        known.Answers.IsOutvoted(status).Should().BeTrue();
+        known.Answers.OnAnswer(members[2].Id, PeerRefusal.None);
+        known.Answers.IsOutvoted(status).Should().BeFalse();
     }
 
     /// <summary>
@@ -112,12 +114,12 @@ public sealed class AcquaintancesTests
         var members = Found(3, _prng);
         var known = members[0].Known;
         members[0].Meet(members[1]);
-        var stored = known.Changes;
+        var stored = known.Record.Changes;
         members[0].Meet(members[2]);
-        known.NeededFor(members[1].Id).Should().BeInRange(1, stored);
-        known.NeededFor(members[2].Id).Should().BeGreaterThan(stored);
+        known.Record.NeededFor(members[1].Id).Should().BeInRange(1, stored);
+        known.Record.NeededFor(members[2].Id).Should().BeGreaterThan(stored);
         known.Update(members[0].Status with { History = First });
-        known.NeededFor(members[1].Id).Should().Be(known.Changes);
+        known.Record.NeededFor(members[1].Id).Should().Be(known.Record.Changes);
     }
 
     [Fact]
@@ -139,7 +141,7 @@ public sealed class AcquaintancesTests
         var founder = Found(1, _prng)[0];
         var joined = Join(2, _prng, founder);
         Both(founder, joined).Should().Be((Admitted, Admitted));
-        joined.Known.History.Should().Be(founder.Known.History).And.NotBe(0);
+        joined.Known.Record.History.Should().Be(founder.Known.Record.History).And.NotBe(0);
         Found(1, _prng)[0].Meet(joined).Should().Be(OwnDirectoryIsNew);
     }
 
@@ -157,7 +159,7 @@ public sealed class AcquaintancesTests
 
         former.Status = former.Status with { Leader = former.Id };
         again.Meet(former).Should().Be(OwnDirectoryIsNew);
-        again.Known.Fence.Should().NotBeNull();
+        again.Known.Fence!.Kind.Should().Be(FenceKind.BegunAgain);
     }
 
     [Fact]
@@ -183,7 +185,7 @@ public sealed class AcquaintancesTests
 
         refused.Known.JudgeAndFence(members[0].Id, members[0].Known.Introduce(members[0].Status), refused.Status);
 
-        (refused.Known.ToStore().Fence is { LogEnd: 100 }).Should().Be(isFenced);
+        (refused.Known.Record.ToStore().Fence is { LogEnd: 100 }).Should().Be(isFenced);
     }
 
     [Theory]
@@ -194,11 +196,11 @@ public sealed class AcquaintancesTests
     {
         var members = Found(2, _prng);
         var known = members[0].Known;
-        known.OnAnswer(members[1].Id, answer);
+        known.Answers.OnAnswer(members[1].Id, answer);
 
         known.TryFenceAsRemoved(members[0].Status).Should().Be(isStored);
 
-        (known.ToStore().Fence is { IsRemoved: true }).Should().Be(isStored);
+        (known.Record.ToStore().Fence is { IsRemoved: true }).Should().Be(isStored);
         known.Fence.Should().BeNull("the running node is not halted");
     }
 
@@ -207,12 +209,11 @@ public sealed class AcquaintancesTests
     {
         var member = Found(3, _prng)[0];
         member.Known.Update(member.Status with { Quarantine = "why", LastIndex = new LogIndex(7) });
-        var fence = member.Known.ToStore().Fence;
-        var opened = new OpenedData { Self = member.Id, LogEnd = new LogIndex(7) };
+        var fence = member.Known.Record.ToStore().Fence;
 
         fence.Reason.Should().Contain("Keep its data directory").And.NotContain("empty");
-        FenceRules.OfLog(opened, fence).Should().Be(fence);
-        FenceRules.OfLog(opened with { LogEnd = new LogIndex(8) }, fence).Should().BeNull();
+        FenceLifting.Remaining(fence, LogUpTo(7)).Should().Be(fence);
+        FenceLifting.Remaining(fence, LogUpTo(8)).Should().BeNull();
     }
 
     [Fact]
@@ -226,15 +227,14 @@ public sealed class AcquaintancesTests
 
         (copy.Meet(members[1]), copy.Meet(members[0])).Should().Be((Admitted, OwnDirectoryIsOld));
 
-        var drained = new OpenedData { Self = copy.Id, LogEnd = new LogIndex(101) };
-        FenceRules.OfLog(drained, copy.Known.Fence).Should().NotBeNull();
+        FenceLifting.Remaining(copy.Known.Fence, LogUpTo(101)).Should().NotBeNull();
     }
 
     [Theory]
     [InlineData(3, true, false, null)]
     [InlineData(3, true, true, null)]
     [InlineData(3, false, false, FenceKind.WrongLog)]
-    [InlineData(1, true, false, null)]
+    [InlineData(1, true, false, FenceKind.Outgrown)]
     [InlineData(1, true, true, FenceKind.Outgrown)]
     [InlineData(1, false, false, FenceKind.Outgrown)]
     public void UnlistedPeer_FencesNoWorkingMajority_ButAnOutgrownFounder(
@@ -266,9 +266,11 @@ public sealed class AcquaintancesTests
         Run(First, old);
         Run(Second, again[0], again[1]);
         Both(again[0], old[2]).Should().Be((OtherHistory, OtherHistory));
-        old[2].Known.IsOutvoted(old[2].Status).Should().BeFalse();
+        old[2].Known.Answers.IsOutvoted(old[2].Status).Should().BeFalse();
         old[2].Meet(again[1]);
-        (old[2].Known.IsOutvoted(old[2].Status), again[0].Known.IsOutvoted(again[0].Status)).Should().Be((true, false));
+        (old[2].Known.Answers.IsOutvoted(old[2].Status), again[0].Known.Answers.IsOutvoted(again[0].Status))
+            .Should()
+            .Be((true, false));
     }
 
     [Fact]
@@ -359,7 +361,7 @@ public sealed class AcquaintancesTests
         var restored = Restore(3, revision: 9, _prng);
         Run(First, restored[0], restored[1]);
         Both(restored[0].Restart(), restored[2]).Should().Be((Admitted, Admitted));
-        restored[2].Known.History.Should().Be(First);
+        restored[2].Known.Record.History.Should().Be(First);
     }
 
     [Fact]
@@ -372,7 +374,7 @@ public sealed class AcquaintancesTests
         var joining = Join(4, _prng, restored[0], restored[1]);
         Both(old[2], joining).Should().Be((NotYet, NotYet));
         Both(restored[0], joining).Should().Be((Admitted, Admitted));
-        joining.Known.History.Should().Be(Second);
+        joining.Known.Record.History.Should().Be(Second);
         joining.Meet(old[2]).Should().Be(OtherHistory);
     }
 
@@ -404,7 +406,7 @@ public sealed class AcquaintancesTests
         unknown.Meet(old[1]).Should().Be(Admitted);
         var forced = old[0].Restart(logEnd: 90, isForced: true);
         forced.Remove(old[1], old[2]);
-        forced.Known.History.Should().NotBe(First).And.NotBe(0);
+        forced.Known.Record.History.Should().NotBe(First).And.NotBe(0);
         (forced.Meet(old[1]), forced.Meet(unknown)).Should().Be((LeftBehind, OtherHistory));
     }
 
@@ -437,15 +439,15 @@ public sealed class AcquaintancesTests
         members[0].MayProposeAsLeader().Should().BeTrue();
         members[2].Status = members[2].Status with { History = First };
         members[0].Meet(members[2]);
-        (members[0].MayProposeAsLeader(), members[0].Known.History).Should().Be((false, First));
+        (members[0].MayProposeAsLeader(), members[0].Known.Record.History).Should().Be((false, First));
     }
 
     [Fact]
     public void File_ThatOutlivedItsLog_IsNotUsed()
     {
-        var stored = Found(3, _prng)[0].Known.ToStore();
+        var stored = Found(3, _prng)[0].Known.Record.ToStore();
         var opened = new OpenedData { Self = new MemberId(stored.Member) };
-        new Acquaintances(stored, opened, _prng).ToStore().Directory.Should().Be(stored.Directory);
+        new IdentityRecord(stored, opened, _prng).ToStore().Directory.Should().Be(stored.Directory);
         foreach (
             var other in new[]
             {
@@ -463,7 +465,7 @@ public sealed class AcquaintancesTests
                 },
             }
         )
-            new Acquaintances(stored, other, _prng).ToStore().Directory.Should().NotBe(stored.Directory);
+            new IdentityRecord(stored, other, _prng).ToStore().Directory.Should().NotBe(stored.Directory);
     }
 
     [Fact]
@@ -478,9 +480,11 @@ public sealed class AcquaintancesTests
         }
 
         Run(First, members);
-        members[0].Known.ToStore().Others.Should().HaveCount(32);
+        members[0].Known.Record.ToStore().Others.Should().HaveCount(32);
         members[0].Meet(Found(3, _prng)[2]).Should().Be(DirectoryIsNew);
     }
+
+    private static FenceEvidence.OpenedLog LogUpTo(ulong end) => new(new LogIndex(end), IsForced: false);
 
     /// <summary>
     /// Connects two members in both directions, and returns each member's decision on admitting the other.

@@ -1,0 +1,106 @@
+using System.Linq;
+using KvStore.Platform;
+using KvStore.Primitives;
+
+namespace KvStore.Node;
+
+/// <summary>
+/// How the peers have answered this process, and what follows for its member: it may be removed, outvoted or left
+/// behind. Only a member's own history can remove it, because a peer that has gone on alone cannot know whether the
+/// members that it left still work. Nothing here is stored. One caller at a time.
+/// </summary>
+public sealed class PeerAnswers
+{
+    /// <summary>The peers whose last introduction showed another history.</summary>
+    private readonly HashSet<MemberId> _foreign = [];
+
+    /// <summary>How the process at each peer's address has last answered a connection of this member.</summary>
+    private readonly Dictionary<MemberId, PeerRefusal> _answers = [];
+
+    private bool _isRemovalConfirmed;
+
+    /// <summary>Records how the process at the peer's address has answered a connection of this member.</summary>
+    public void OnAnswer(MemberId peer, PeerRefusal refusal)
+    {
+        _answers[peer] = refusal;
+        _isRemovalConfirmed |= refusal == PeerRefusal.Removed;
+    }
+
+    /// <summary>What the log and the peers say about this member's removal. A removed member must stop.</summary>
+    /// <remarks>
+    /// A peer of an older release also answers "removed" if it has gone on alone. That answer counts only if so many
+    /// voters give it that the rest have no majority, so that stopping never ends a cluster that could work.
+    /// </remarks>
+    public Removal RemovalOf(NodeStatus status)
+    {
+        if (status.IsRemoved || _isRemovalConfirmed)
+            return Removal.Confirmed;
+        // While a starting member applies its log, its member list may lack voters that were added later.
+        if (status.HasLeader || status.AppliedIndex < status.CommitIndex)
+            return Removal.None;
+        return BlocksMajority(status, voter => _answers.GetValueOrDefault(voter) == PeerRefusal.RemovedOrLeftBehind)
+            ? Removal.Reported
+            : Removal.None;
+    }
+
+    /// <summary>
+    /// True if this member has no leader and cannot get one, because too many voters have another cluster ID or history
+    /// ID, or refuse its data.
+    /// </summary>
+    public bool IsOutvoted(NodeStatus status) =>
+        !status.HasLeader && BlocksMajority(status, voter => _foreign.Contains(voter) || RefusesData(voter));
+
+    /// <summary>
+    /// True if a member has gone on alone, and this one has had no leader since its start or for longer than
+    /// <paramref name="patience"/>. It may be a straggler of a lost cluster, so it must not serve its keys. It keeps
+    /// running, because its cluster may only be restarting.
+    /// </summary>
+    public bool IsLeftBehind(NodeStatus status, Instant now, TimeSpan patience)
+    {
+        var mayBeElecting = status.LeaderLostAt is { } lost && now - lost <= patience;
+        if (status.HasLeader || mayBeElecting)
+            return false;
+        return status.Members.Any(member =>
+            _answers.GetValueOrDefault(member.Id) is PeerRefusal.LeftBehind or PeerRefusal.RemovedOrLeftBehind
+        );
+    }
+
+    internal void OnVerdict(MemberId from, PeerVerdict verdict, NodeStatus status)
+    {
+        if (verdict != PeerVerdict.OtherHistory)
+            _foreign.Remove(from);
+        else if (status.Lists(from.Value))
+            _foreign.Add(from);
+    }
+
+    /// <summary>OtherCluster counts too, because a restore with a new token gives the cluster another ID.</summary>
+    private bool RefusesData(MemberId peer) =>
+        _answers.GetValueOrDefault(peer)
+            is PeerRefusal.OtherCluster
+                or PeerRefusal.OtherHistory
+                or PeerRefusal.WrongDirectory
+                or PeerRefusal.LeftBehind
+                or PeerRefusal.RemovedOrLeftBehind;
+
+    /// <summary>True if some voters are against this member, and the other voters are no majority.</summary>
+    private static bool BlocksMajority(NodeStatus status, Func<MemberId, bool> isAgainst)
+    {
+        var voters = status.CountVoters();
+        var against = status.Members.Count(member => !member.IsLearner && isAgainst(member.Id));
+        return against > 0 && voters - against <= voters / 2;
+    }
+}
+
+public enum Removal
+{
+    None = 0,
+
+    /// <summary>
+    /// Peers of an older release say that this member was removed. They may instead have gone on alone, so this member
+    /// may have writes that they lack.
+    /// </summary>
+    Reported,
+
+    /// <summary>This member's own cluster has removed it.</summary>
+    Confirmed,
+}
