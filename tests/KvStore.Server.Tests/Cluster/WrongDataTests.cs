@@ -72,7 +72,7 @@ public sealed class WrongDataTests : IDisposable
     }
 
     [Fact]
-    public async Task OlderCopyOfADirectory_StaysFencedWithoutItsWitness_UntilItIsTrusted()
+    public async Task OlderCopyOfADirectory_StaysFencedWithoutItsObjector_UntilItIsTrusted()
     {
         var copied = _members[0];
         var other = _members[1];
@@ -137,9 +137,10 @@ public sealed class WrongDataTests : IDisposable
     }
 
     [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task FirstMember_WhoseGrownClusterStops_ServesOtherData_ButNoOlderCopy(bool isOlderCopy)
+    [InlineData("emptied")]
+    [InlineData("older copy")]
+    [InlineData("restored by etcdutl")]
+    public async Task FirstMember_WhoseGrownClusterStops_StaysFencedUnlessItWasRestored(string directory)
     {
         var entries = FlagOf(_members[0], "--initial-cluster").Split(',');
         using var first = _members[0].With("--initial-cluster", entries[0]);
@@ -148,10 +149,12 @@ public sealed class WrongDataTests : IDisposable
         using var third = _members[2].With("--initial-cluster-state=existing");
         await StartAsync(first);
         await PutAsync(first, "backup");
+        var backup = _folder.Combine("backup.db");
+        await CtlAt(first).SucceedAsync("snapshot", "save", backup);
         await first.TerminateAsync();
         await CopyAsync(first);
-        // The copy is then like a directory that etcdutl has restored: it has the same IDs, but another history.
-        if (!isOlderCopy)
+        // The copy is then like an emptied directory that a client has used: it has the same IDs, but another history.
+        if (directory == "emptied")
             Directory.Delete(DirectoryOf(first), recursive: true);
         await StartAsync(first);
         foreach (var added in new[] { second, third })
@@ -170,12 +173,20 @@ public sealed class WrongDataTests : IDisposable
         await first.TerminateAsync();
         await PutAsync(second, "later");
         RevertToCopy(first);
+        if (directory == "restored by etcdutl")
+            await RestoreWithEtcdutlAsync(first, backup, cluster: entries[0]);
         first.Start();
         await first.Process.WaitForExitAsync(Timeouts.Usual);
         first.Process.Errors.Should().Contain("stays fenced");
 
-        await KillAsync(second, third);
-        if (isOlderCopy)
+        // One peer has raised the fence. At the next start, the other objects too.
+        await AssertFencedAsync(first, "stays fenced");
+        await second.KillAsync();
+        await Until.ResultAsync(() => StatusAsync(third), static status => status.Leader == 0);
+        await AssertFencedAsync(first, "stays fenced");
+
+        await third.KillAsync();
+        if (directory != "restored by etcdutl")
         {
             await AssertFencedAsync(first, "stays fenced");
         }
@@ -249,7 +260,7 @@ public sealed class WrongDataTests : IDisposable
     }
 
     [Fact]
-    public async Task EmptyDirectory_StaysFencedWithoutItsWitness_UntilItsDataIsBackOrRestored()
+    public async Task EmptyDirectory_StaysFencedWithoutItsObjector_UntilItsDataIsBackOrRestored()
     {
         var emptied = _members[1];
         var data = Path.Combine(DirectoryOf(emptied), "member");
@@ -485,7 +496,9 @@ public sealed class WrongDataTests : IDisposable
         restored.Start();
         await restored.UntilLoggedAsync("opened the client ports");
 
-        (await StatusAsync(restored)).Errors.Should().Equal("etcdserver: no leader");
+        var status = await StatusAsync(restored);
+        status.Errors.Should().Equal("etcdserver: no leader");
+        (status.Header.RaftTerm, status.RaftTerm).Should().Be((1, 1), "no cluster has reached its term from the clock");
         await CtlAt(restored).SucceedAsync("snapshot", "save", _folder.Combine("last.db"));
         await AssertServesNoKeysAsync(restored);
     }
@@ -668,6 +681,21 @@ public sealed class WrongDataTests : IDisposable
                 FlagOf(member, "--initial-advertise-peer-urls"),
                 .. flags,
             ]);
+
+    private static async Task RestoreWithEtcdutlAsync(ServerProcess member, string backup, string cluster)
+    {
+        Directory.Delete(DirectoryOf(member), recursive: true);
+        var etcdutl = Path.Combine(Path.GetDirectoryName(Checkout.Etcdctl)!, "etcdutl");
+        string[] flags =
+        [
+            $"--data-dir={DirectoryOf(member)}",
+            $"--name={member.Name}",
+            $"--initial-cluster={cluster}",
+            $"--initial-advertise-peer-urls={FlagOf(member, "--initial-advertise-peer-urls")}",
+        ];
+        var restored = await ChildProcess.RunAsync(etcdutl, ["snapshot", "restore", backup, .. flags]);
+        restored.ExitCode.Should().Be(0, restored.Errors);
+    }
 
     private static GrpcChannel Connect(ServerProcess member) =>
         new("http://" + member.Endpoint, new GrpcChannelOptions { ConnectTimeout = Timeouts.Usual });

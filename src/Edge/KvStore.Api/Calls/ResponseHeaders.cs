@@ -22,7 +22,7 @@ public sealed class ResponseHeaders(IKvNode node)
         length += WriteNumber(destination[length..], ResponseHeader.ClusterIdFieldNumber, status.Cluster.Value);
         length += WriteNumber(destination[length..], ResponseHeader.MemberIdFieldNumber, status.Self.Value);
         length += WriteNumber(destination[length..], ResponseHeader.RevisionFieldNumber, (ulong)revision.Value);
-        length += WriteNumber(destination[length..], ResponseHeader.RaftTermFieldNumber, status.Term.Value);
+        length += WriteNumber(destination[length..], ResponseHeader.RaftTermFieldNumber, status.HeaderTerm.Value);
         destination[0] = (HeaderField << 3) | (int)Wire.WireType.LengthDelimited;
         // Four numbers take at most 44 bytes, so the length fits into one byte.
         destination[1] = (byte)(length - 2);
@@ -43,7 +43,7 @@ public sealed class ResponseHeaders(IKvNode node)
             ClusterId = status.Cluster.Value,
             MemberId = status.Self.Value,
             Revision = revision.Value,
-            RaftTerm = status.Term.Value,
+            RaftTerm = status.HeaderTerm.Value,
         };
     }
 

@@ -39,7 +39,7 @@ internal sealed class MaintenanceService(
             DbSizeQuota = quota.LimitBytes,
             Leader = status.Leader.Value,
             RaftIndex = status.CommitIndex.Value,
-            RaftTerm = status.Term.Value,
+            RaftTerm = status.StatusTerm.Value,
             RaftAppliedIndex = status.AppliedIndex.Value,
             IsLearner = status.IsLearner,
             IsReadReplica = status.IsReadReplica,
