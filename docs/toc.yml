@@ -68,6 +68,7 @@
   - {name: Configuration, href: reference/configuration.md}
   - {name: Log lines, href: reference/logs.md}
   - {name: Stalls and stops, href: reference/failures.md}
+  - {name: Fences, href: reference/fences.md}
   - {name: Catching up, href: reference/catching-up.md}
   - {name: Memory in detail, href: reference/memory.md}
   - {name: The archive in detail, href: reference/archive.md}

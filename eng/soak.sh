@@ -11,6 +11,7 @@ swarm-archive  simulate --archive --seeds $1..$(($1 + 999))
 swarm-overload simulate --overload --seeds $1..$(($1 + 1999))
 procedures     simulate --procedures --seeds $1..$(($1 + 9999))
 directories    simulate --directories --seeds $1..$(($1 + 9999))
+stories        simulate --stories 4 $1
 proc-archive   simulate --procedures --archive --seeds $1..$(($1 + 1999))
 raft           Raft     ClusterFuzzTests KVSTORE_RAFT_SEEDS=$1:1000
 leases         Node     LeaseTests KVSTORE_LEASES=1000000

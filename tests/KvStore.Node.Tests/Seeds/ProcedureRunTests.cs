@@ -48,7 +48,7 @@ public sealed class ProcedureRunTests
         ProcedureRun.RunWithWrongDirectories(3120).Failure.Should().BeNull();
 
     [Fact]
-    public void OlderCopy_WhoseWitnessHasForgotten_WaitsUntilAMajorityHasEachWrite() =>
+    public void OlderCopy_WhoseObjectorHasForgotten_WaitsUntilAMajorityHasEachWrite() =>
         ProcedureRun.RunWithWrongDirectories(1683).Failure.Should().BeNull();
 
     [Fact]

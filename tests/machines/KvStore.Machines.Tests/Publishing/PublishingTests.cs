@@ -1,6 +1,8 @@
 namespace KvStore.Machines.Tests;
 
-/// <summary>Tests the scripts that publish a release with a registry and a NuGet feed on a container's loopback.</summary>
+/// <summary>
+/// Tests the scripts that publish a release with a registry and a NuGet feed on a container's loopback.
+/// </summary>
 public sealed class PublishingTests : IAsyncDisposable
 {
     private const string Repositories = "registry/docker/registry/v2/repositories/owner/store";

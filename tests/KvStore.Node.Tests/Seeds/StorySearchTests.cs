@@ -1,0 +1,38 @@
+using KvStore.Simulation;
+
+namespace KvStore.Node.Tests;
+
+/// <summary>
+/// FENCE-1, FENCE-2, FENCE-3. <c>./build.sh soak stories</c> searches deeper, and <c>./build.sh simulate --story
+/// TEXT</c> shows the events of one story.
+/// </summary>
+public sealed class StorySearchTests
+{
+    [Fact]
+    public void AllStoriesOfTwoSteps_KeepTheRules()
+    {
+        var search = new StorySearch(seed: 1);
+
+        search.Run(depth: 2, TextWriter.Null);
+
+        search.Failures.Select(static failed => $"{failed.Plot}: {failed.Failure}").Should().BeEmpty();
+        search.Stories.Should().BeGreaterThan(500);
+        search
+            .Reached.Should()
+            .ContainKeys("a fence was lifted by the peers", "way out: recover", "way out: remove and add");
+    }
+
+    /// <summary>Each of these stories has shown a fault, or needs a condition that no shorter story needs.</summary>
+    [Theory]
+    [InlineData("grow from m1; stop all; boot m1 without its disk; start all; stop m2")]
+    [InlineData("grow from m1; boot m1 without its disk; stop m2; stop m3")]
+    [InlineData("found together; boot m1 without its disk; stop m2; stop m3")]
+    [InlineData("grow from m1; remove and add m3; revert m3 to the common copy; revert m1 to when it was alone")]
+    public void LongerStory_KeepsTheRules(string text)
+    {
+        var result = Story.Play(StoryPlot.TryParse(text)!, seed: 1);
+
+        result.Failure.Should().BeNull();
+        result.Reached.Should().ContainKey("a directory was fenced");
+    }
+}
