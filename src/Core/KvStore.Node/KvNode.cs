@@ -50,7 +50,7 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
         );
         var self = restored.Identity.Member;
         Opened = OpenedData.Of(restored, plan, options);
-        Fence = new DirectoryFence(platform.Files, options);
+        DirectoryFence = new DirectoryFence(platform.Files, options);
         StartedFenced = CheckFence(restored, options.DataDirectory);
         _log = restored.Log;
         _trace = platform.Trace;
@@ -178,7 +178,7 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
     public OpenedData Opened { get; }
 
     /// <summary>Only the thread that starts the member may use this.</summary>
-    public DirectoryFence Fence { get; }
+    public DirectoryFence DirectoryFence { get; }
 
     /// <summary>If true, the node must get no tick and no peer until <see cref="FencedLog"/> lets it start.</summary>
     public bool StartedFenced { get; }
@@ -338,7 +338,7 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
     {
         try
         {
-            var fence = Fence.JudgeLog(Opened);
+            var fence = DirectoryFence.JudgeLog(Opened);
             if (fence?.Kind == Protocol.Identities.FenceKind.Removed)
                 throw new FencedException(fence, path);
             return fence is { Kind: not Protocol.Identities.FenceKind.OtherOwner };

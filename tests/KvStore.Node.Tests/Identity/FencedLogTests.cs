@@ -147,10 +147,11 @@ public sealed class FencedLogTests
     }
 
     [Fact]
-    public void OnlyMember_WhoseFenceNamesNoObjector_StaysOut()
+    public void OnlyMember_WhoseFenceNamesNoObjector_StaysOutEvenIfItWasRestored()
     {
         _members.RemoveRange(1, 2);
         _fence.Objectors.Clear();
+        _stored.Lineage.Add(new CommittedTerm(TermOf(2, first: 2, last: 10)) { LeaderRun = 7 });
 
         Decide("silent").Should().BeOfType<Refuse>();
     }

@@ -89,7 +89,7 @@ internal sealed class SimulatedStart(SimulatedServer server, InitialFlags flags)
     private void ReplayFencedLog(KvNode node, PeerStreams streams)
     {
         if (node.Status.HasReplayed)
-            WaitBehindFence(node.Fence.Open(node, _process.World.Chance.Fork()), node, streams);
+            WaitBehindFence(node.DirectoryFence.Open(node, _process.World.Chance.Fork()), node, streams);
         else
             _process.After(_replayPoll, () => ReplayFencedLog(node, streams));
     }
@@ -98,7 +98,7 @@ internal sealed class SimulatedStart(SimulatedServer server, InitialFlags flags)
     {
         Report = log.Report;
         var peers = Survey(InitialPeers.Concat(log.Addresses), cluster => cluster == log.Report.Cluster);
-        var decision = node.Fence.Decide(log, peers, _process.Now);
+        var decision = node.DirectoryFence.Decide(log, peers, _process.Now);
         server.Host.OnFencedDecision(decision, peers);
         Follow(decision, start: _ => CheckOwner(node, streams), retry: () => WaitBehindFence(log, node, streams));
     }
@@ -115,7 +115,7 @@ internal sealed class SimulatedStart(SimulatedServer server, InitialFlags flags)
 
         var asked = FenceRules.MayBeForeign(status, own) ? status.Members : [];
         var peers = Survey(asked.Select(static member => member.PeerUrls), static _ => false);
-        if (node.Fence.JudgeOwner(status, own, peers) is { } fence)
+        if (node.DirectoryFence.JudgeOwner(status, own, peers) is { } fence)
             server.Host.OnExit(fence.Reason);
         else
             server.TakePart(node, streams);

@@ -53,7 +53,7 @@ internal static class Bootstrap
         for (; !FenceRules.KnowsOwner(status, flags); status = node.Status)
             await Task.Delay(ReplayPoll, stop);
         var peers = FenceRules.MayBeForeign(status, flags) ? await AskMembersAsync(options, status, flags, stop) : [];
-        if (node.Fence.JudgeOwner(status, flags, peers) is { } fence)
+        if (node.DirectoryFence.JudgeOwner(status, flags, peers) is { } fence)
             throw new FencedException(fence, options.DataDirectory);
     }
 

@@ -19,7 +19,7 @@ internal static class FencedStart
         await parts.Probes.StartAsync(Describe(WaitReasons.Asking));
         while (!node.Status.HasReplayed)
             await Task.Delay(Bootstrap.ReplayPoll, stop);
-        var log = node.Fence.Open(node, new Prng(Entropy.NextSeed()));
+        var log = node.DirectoryFence.Open(node, new Prng(Entropy.NextSeed()));
         var survey = PeerSurvey.OfInitialCluster(parts.Options);
         survey.FollowsListOf = report => report.Cluster == log.Report.Cluster;
         foreach (var urls in log.Addresses)
@@ -31,7 +31,7 @@ internal static class FencedStart
             while (true)
             {
                 var peers = await survey.AskAllAsync(stop);
-                var decision = node.Fence.Decide(log, peers, node.Now);
+                var decision = node.DirectoryFence.Decide(log, peers, node.Now);
                 if (decision is StartDecision.Refuse refusal)
                     throw new FencedException(refusal.Reason, refusal.IsRemoved);
                 if (decision is not StartDecision.Wait wait)

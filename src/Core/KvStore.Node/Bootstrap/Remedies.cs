@@ -17,7 +17,9 @@ public static class Remedies
         + "run \"kvctl member recover\" with this member's --data-dir and any --wal-dir, and start again; or restore a backup";
 
     /// <summary>The way out for a refused directory, and what it costs (FENCE-3).</summary>
-    public const string AfterRefusal = $"{Rejoin}. Data that you set aside may have writes that the cluster then lacks";
+    public const string AfterRefusal =
+        $"{Rejoin}. Data that began empty or was restored can look newer than it is, "
+        + "and data that you set aside may have writes that the cluster then lacks";
 
     /// <summary>The advice for a member that has run before, and finds its data directory empty.</summary>
     public const string FindData = $"check --data-dir and its mount; if the data is lost, {AfterRefusal}";

@@ -38,7 +38,8 @@ public static class FenceLifting
             FenceEvidence.OpenedLog log => fence.LogEnd != 0 && log.End.Value >= fence.LogEnd,
             FenceEvidence.Owner owner => owner.IsAtOwnAddress || owner.Name != fence.Name,
             // The restore has given up the former cluster. The fence only keeps the two from running side by side.
-            FenceEvidence.Survey { IsLoneRestore: true, Peers.Objecting: [] } => fence.Kind == FenceKind.WrongLog,
+            FenceEvidence.Survey { IsLoneRestore: true, Peers.Objecting: [] } => fence
+                is { Kind: FenceKind.WrongLog, Objectors.Count: > 0 },
             _ => false,
         };
 

@@ -42,7 +42,7 @@ public sealed record OpenedData
     /// <summary>The members of the restored cluster. Empty unless <see cref="RestoredAt"/> is set.</summary>
     public IReadOnlyList<MemberId> RestoredMembers { get; init; } = [];
 
-    /// <summary>True if this start founded a cluster in an empty directory.</summary>
+    /// <summary>True if the member has founded a cluster in an empty directory, and has had no leader yet.</summary>
     public bool HasFounded { get; init; }
 
     /// <summary>
@@ -71,7 +71,8 @@ public sealed record OpenedData
             Self = restored.Identity.Member,
             LogEnd = end,
             IsNew = restored.IsNew,
-            HasFounded = restored.IsNew && plan.IsFounder && !isRestored,
+            // The process that wrote the founding entries may have died before it wrote the identity file.
+            HasFounded = !hasHadLeader && !isRestored && raft.Entries is [{ Index.Value: 1 }, ..],
             HasHadLeader = hasHadLeader,
             BeginsAlone = members.Count == 1 || (restored.IsNew && plan is { IsFounder: true, Members.Count: 1 }),
             WasForced = restored.WasForced,

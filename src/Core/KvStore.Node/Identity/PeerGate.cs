@@ -45,7 +45,7 @@ public sealed class PeerGate
         _node = node;
         _prng = prng;
         _electionMax = ElectionTimeoutsMax * electionTimeout;
-        _record = node.Fence.BeginRun(opened, prng);
+        _record = node.DirectoryFence.BeginRun(opened, prng);
         _handshakes = new Handshakes(_record) { HasKeys = node.Applied.RetainedBytes > 0 };
     }
 

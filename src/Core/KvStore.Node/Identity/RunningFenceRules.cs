@@ -34,16 +34,23 @@ internal sealed class RunningFenceRules(IdentityRecord record, NodeStatus status
         var fence = NewLogFence(reason, judge.AppliedKnownTo(peer));
         if (peer.Address != "")
             fence.Objectors.Add(peer.Address);
-        var isCopyOfLoneMember = record.SharesHistory(peer) && record.Content.Others.Count == 0;
-        if (IsOutgrown(peer) || isCopyOfLoneMember)
-            fence.Kind = FenceKind.Outgrown;
-        if (verdict != PeerVerdict.OwnDirectoryIsNew)
-            return fence;
-        // No length makes this log the right one.
-        fence.LogEnd = 0;
-        if (record.Content.IsFounded || !judge.MayBeInUse)
-            fence.Kind = FenceKind.BegunAgain;
+        fence.Kind = KindOf(verdict, peer, judge);
+        // No length makes another directory's log the right one.
+        if (verdict == PeerVerdict.OwnDirectoryIsNew)
+            fence.LogEnd = 0;
         return fence;
+    }
+
+    /// <summary>
+    /// The kind is more than a label. A lone member's fence of the kind WrongLog may be taken for that of a restore,
+    /// and release 0.2.1881 lifts it when the objector is silent.
+    /// </summary>
+    private FenceKind KindOf(PeerVerdict verdict, Introduction peer, PeerJudge judge)
+    {
+        if (verdict == PeerVerdict.OwnDirectoryIsNew && (record.Content.IsFounded || !judge.MayBeInUse))
+            return FenceKind.BegunAgain;
+        var isCopyOfLoneMember = record.SharesHistory(peer) && record.Content.Others.Count == 0;
+        return IsOutgrown(peer) || isCopyOfLoneMember ? FenceKind.Outgrown : FenceKind.WrongLog;
     }
 
     /// <summary>
