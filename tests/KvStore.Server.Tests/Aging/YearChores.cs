@@ -28,7 +28,8 @@ internal sealed class YearChores(AgingCluster cluster)
             new("leases", EveryFiveMinutes, UseLeaseAsync),
             new("logins with a watch on a new connection", EveryFiveMinutes, ReconnectAsync),
             new("backups", Daily, () => cluster.BackUpAsync(cluster.Oldest)),
-            new("transfers of leadership", Daily, MoveLeaderAsync),
+            // Every second transfer meets a restart, which may be that of its target.
+            new("transfers of leadership", Daily, () => AgingCluster.RetryAsync(MoveLeaderAsync)),
             new("restarts", Daily / 2, RestartAsync),
         ];
 
