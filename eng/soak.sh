@@ -31,6 +31,8 @@ half-processor Load     HalfProcessorSoakTests KVSTORE_THROTTLED_SECONDS=${KVSTO
 kube-floods    Load     KubernetesFloodSoakTests KVSTORE_FLOOD_MINUTES=${KVSTORE_FLOOD_MINUTES:-10} KVSTORE_KUBERNETES=1
 catch-up       Server   BusyCatchUpTests KVSTORE_CATCH_UP_MB=2000
 kube-hour      Server   KubernetesHourTests KVSTORE_KUBERNETES_NODES=1000 KVSTORE_KUBERNETES_MINUTES=60
+year           Server   YearSoakTests KVSTORE_YEAR_MINUTES=${KVSTORE_YEAR_MINUTES:-60}
+shapes         Server   ShapeSoakTests KVSTORE_SHAPES=${KVSTORE_SHAPES:-20}
 memory         Server   ContainerTests KVSTORE_MEMORY_SECONDS=600
 sites          Server   SiteTests KVSTORE_FLAP_MINUTES=10 KVSTORE_KUBERNETES=1
 large-heap     Server   LargeHeapTests KVSTORE_HEAP_MB=4096

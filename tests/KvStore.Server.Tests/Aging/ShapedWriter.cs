@@ -24,7 +24,12 @@ internal sealed class ShapedWriter(DataShape shape, Prng prng)
                 ByteString key;
                 do key = Key(index, isFull && !group.IsQueue ? prng.Below(group.Keys) : step);
                 while (!overwritten.Add(key));
-                txn.Success.Add(new RequestOp { RequestPut = new() { Key = key, Value = DrawValue(group) } });
+                txn.Success.Add(
+                    new RequestOp
+                    {
+                        RequestPut = new() { Key = key, Value = DrawValue(group) },
+                    }
+                );
                 if (isFull && group.IsQueue)
                     txn.Success.Add(
                         new RequestOp { RequestDeleteRange = new() { Key = Key(index, step - group.Keys) } }
