@@ -80,7 +80,7 @@ internal static class SplitChecks
             Member: null,
             $"The members' logs have diverged, because a majority has run on older copies of its data: {evidence}.",
             "Stop the writers, and delete no data: each side may have writes that the other lacks, even a side that is down. "
-                + "Then choose the side to keep, as troubleshoot/wrong-data.md#the-logs-have-branched says."
+                + "Then choose the side to keep, as troubleshoot/wrong-data.md#the-logs-have-diverged says."
         );
     }
 
