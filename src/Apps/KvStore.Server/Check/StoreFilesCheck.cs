@@ -9,15 +9,21 @@ namespace KvStore.Server;
 /// </summary>
 internal static class StoreFilesCheck
 {
-    /// <summary>A running member replaces files meanwhile, so a failure counts only if each attempt fails.</summary>
+    /// <summary>A running member replaces files meanwhile, so only a failure that repeats shows damage.</summary>
     private const int Attempts = 5;
 
     public static void Run(IFileSystem files, NodeOptions node, CheckReport report)
     {
         var failure = TryOpen(files, node);
+        var isRepeated = false;
         for (var attempt = 1; attempt < Attempts && failure is not null; attempt++)
+        {
+            var earlier = failure.Message;
             failure = TryOpen(files, node);
-        if (failure is { Failure: StorageFailure.Corrupt })
+            isRepeated |= failure?.Message == earlier;
+        }
+
+        if (isRepeated && failure is { Failure: StorageFailure.Corrupt })
             report.Error($"--data-dir: {Remedies.AddedTo(failure.Message)}");
         // Only a warning: a first start that was killed leaves an unfinished store, which the next start completes.
         else if (failure is not null)
