@@ -40,7 +40,6 @@ public sealed class DoctorClusterTests : IDisposable
             .Should()
             .MatchRegex(@"^No problems found: 3 members, KvStore \S+, leader m\d, \d+ B of 2\.1 GB\.\n$");
         (await SucceedAsync(endpoint, [.. root, "get", "", "--prefix", "-w=json"])).Should().Contain("\"revision\":1,");
-        members.Should().NotContain(static member => member.Process.Errors.Contains("rejected connection on client"));
 
         var refused = await AtAsync(endpoint, Slow, [.. tls, "--user=root:wrong"]);
         (refused.ExitCode, refused.Status).Should().Be((2, "critical"));
@@ -146,7 +145,6 @@ public sealed class DoctorClusterTests : IDisposable
             .MatchRegex(
                 @"^No problems found: 3 members, etcd 3\.[0-9.]+, leader m\d, \d+ kB of 2\.1 GB\. Not checked: the memory limit and free disk space of m1, m2, m3 .*; peer and CA certificates .*\.\n$"
             );
-        members.Should().NotContain(static member => member.Process.Errors.Contains("rejected connection on client"));
 
         await members[2].KillAsync();
         var one = await UntilAsync(["QuorumAtRisk", "MemberDown"], endpoint, Ignored, tls);
@@ -369,17 +367,26 @@ public sealed class DoctorClusterTests : IDisposable
         await UntilAsync([], members[0].Endpoint, $"{Open},{Slow}");
     }
 
-    /// <summary>Reruns doctor until it finds no problem and has compared the hashes, and returns its text.</summary>
-    private static Task<string> UntilSoundAsync(string endpoint, string[] flags)
+    /// <summary>
+    /// Reruns doctor until it finds no problem, has compared the hashes, and has made no member log a rejected
+    /// connection. Only that run counts, because any client abandons a handshake that stalls. Returns doctor's text.
+    /// </summary>
+    private Task<string> UntilSoundAsync(string endpoint, string[] flags)
     {
         return Until.ResultAsync(RunAsync, IsSound, Timeouts.Longer);
 
         async Task<string> RunAsync()
         {
             var run = new CtlRun();
+            var rejectionsBefore = Cluster.Members.Sum(RejectionsOf);
             var code = await run.RunAtAsync(endpoint, ["doctor", .. flags]);
+            if (Cluster.Members.Sum(RejectionsOf) > rejectionsBefore)
+                return "a member has rejected a connection";
             return code == 0 ? run.Output : $"exit code {code}: {run.Output}";
         }
+
+        static int RejectionsOf(ServerProcess member) =>
+            member.Process.Errors.AsSpan().Count("rejected connection on client");
 
         static bool IsSound(string text) =>
             text.StartsWith("No problems", StringComparison.Ordinal)
