@@ -96,6 +96,19 @@ public sealed class DivergedLogTests
     }
 
     [Fact]
+    public void DivergedPeer_IsRememberedUntilItIsAdmitted()
+    {
+        var sound = Live(_members[0], "2:4-20");
+        var copy = Live(_members[1], "@9 3:10-12");
+
+        sound.Meet(copy);
+        sound.Known.HasDivergedFrom(copy.Id).Should().BeTrue();
+
+        sound.Meet(Live(_members[1], "2:4-20"));
+        sound.Known.HasDivergedFrom(copy.Id).Should().BeFalse();
+    }
+
+    [Fact]
     public void Member_ThatGotASnapshot_LearnsTheEarlierTerms_AndStoresThemAtOnce()
     {
         var sound = Live(_members[0], "3:10-20!");

@@ -84,6 +84,13 @@ internal sealed class HistoryGate : IPeerGate
             return _gate.Report(status);
     }
 
+    /// <inheritdoc cref="PeerGate.HasDivergedFrom"/>
+    public bool HasDivergedFrom(MemberId peer)
+    {
+        lock (_lock)
+            return _gate.HasDivergedFrom(peer);
+    }
+
     public string Introduce() => IntroduceWithState(isBrief: false);
 
     public PeerAnswer Check(MemberId from, string? introduction)

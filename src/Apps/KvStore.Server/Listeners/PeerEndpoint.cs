@@ -25,9 +25,8 @@ internal sealed class PeerEndpoint : IAsyncDisposable
         var options = parts.Options;
         Quorum = new QuorumLog(parts.Logger, options.ElectionTimeout, member => Network!.ConnectedFor(member));
         var transport = options.Memory.Limit(TransportOptions(options, node.Status.Cluster, node.Status.Self));
-        var observedGate = new DivergedPeers(gate, node);
-        parts.Metrics.Peers.Diverged = observedGate;
-        Network = new PeerNetwork(transport with { Gate = observedGate, Stopping = stopping }, Observers());
+        parts.Metrics.Peers.HasDiverged = gate.HasDivergedFrom;
+        Network = new PeerNetwork(transport with { Gate = gate, Stopping = stopping }, Observers());
     }
 
     public PeerNetwork Network { get; }

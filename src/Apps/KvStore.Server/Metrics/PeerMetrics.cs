@@ -22,7 +22,7 @@ internal sealed class PeerMetrics
     public RivalMembers? Rivals { get; set; }
 
     /// <summary>Null until the member's data is open.</summary>
-    public DivergedPeers? Diverged { get; set; }
+    public Predicate<MemberId>? HasDiverged { get; set; }
 
     public void OnConnected(MemberId peer, PeerChannel channel) => _connected[(peer, channel)] = true;
 
@@ -68,7 +68,7 @@ internal sealed class PeerMetrics
             times.WriteTo(text);
         text.Family("kvstore_peer_log_diverged");
         foreach (var peer in others)
-            text.Sample("kvstore_peer_log_diverged", $"Remote=\"{peer}\"", Diverged?.Contains(peer) == true ? 1 : 0);
+            text.Sample("kvstore_peer_log_diverged", $"Remote=\"{peer}\"", HasDiverged?.Invoke(peer) == true ? 1 : 0);
         WriteRivals(text, Rivals?.Current ?? []);
     }
 

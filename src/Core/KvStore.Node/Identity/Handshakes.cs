@@ -20,6 +20,8 @@ public sealed class Handshakes(IdentityRecord record)
     /// </summary>
     private readonly Dictionary<MemberId, LogIndex?> _heard = [];
 
+    private readonly HashSet<MemberId> _diverged = [];
+
     public IdentityRecord Record => record;
 
     public PeerAnswers Answers { get; } = new();
@@ -110,6 +112,12 @@ public sealed class Handshakes(IdentityRecord record)
             record.Raise(FenceRulesAt(status).OfQuarantine(why));
     }
 
+    /// <summary>
+    /// True if this process has found that member's log diverged from its own. Such a member usually fences itself and
+    /// exits, so it is remembered until it is admitted again.
+    /// </summary>
+    public bool HasDivergedFrom(MemberId peer) => _diverged.Contains(peer);
+
     public PeerJudge JudgeAt(NodeStatus status) => new(record, status, HasKeys);
 
     /// <summary>
@@ -148,6 +156,10 @@ public sealed class Handshakes(IdentityRecord record)
         Update(status);
         var judge = JudgeAt(status);
         var verdict = judge.Judge(from, peer);
+        if (verdict == PeerVerdict.Diverged && status.Lists(from.Value))
+            _diverged.Add(from);
+        if (verdict == PeerVerdict.Admitted)
+            _diverged.Remove(from);
         if (peer is not null && FenceRulesAt(status).OfVerdict(verdict, peer, judge) is { } fence)
             record.Raise(fence);
         return verdict;

@@ -81,6 +81,9 @@ public sealed class PeerGate
     /// <inheritdoc cref="Handshakes.Report"/>
     public MemberReport Report(NodeStatus status) => _handshakes.Report(status);
 
+    /// <inheritdoc cref="Handshakes.HasDivergedFrom"/>
+    public bool HasDivergedFrom(MemberId peer) => _handshakes.HasDivergedFrom(peer);
+
     public Introduction Introduce() => _handshakes.Introduce(_node.Status);
 
     /// <inheritdoc cref="Handshakes.IntroduceBriefly"/>
