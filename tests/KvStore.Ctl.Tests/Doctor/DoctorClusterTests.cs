@@ -369,10 +369,12 @@ public sealed class DoctorClusterTests : IDisposable
 
     /// <summary>
     /// Reruns doctor until it finds no problem, has compared the hashes, and has made no member log a rejected
-    /// connection. Only that run counts, because any client abandons a handshake that stalls. Returns doctor's text.
+    /// connection. One run may cause a rejection, because any client abandons a handshake that stalls. Returns doctor's
+    /// text.
     /// </summary>
     private Task<string> UntilSoundAsync(string endpoint, string[] flags)
     {
+        var rejectedRuns = 0;
         return Until.ResultAsync(RunAsync, IsSound, Timeouts.Longer);
 
         async Task<string> RunAsync()
@@ -381,7 +383,12 @@ public sealed class DoctorClusterTests : IDisposable
             var rejectionsBefore = Cluster.Members.Sum(RejectionsOf);
             var code = await run.RunAtAsync(endpoint, ["doctor", .. flags]);
             if (Cluster.Members.Sum(RejectionsOf) > rejectionsBefore)
+            {
+                rejectedRuns++;
+                rejectedRuns.Should().Be(1, "doctor must not make members log rejected connections");
                 return "a member has rejected a connection";
+            }
+
             return code == 0 ? run.Output : $"exit code {code}: {run.Output}";
         }
 

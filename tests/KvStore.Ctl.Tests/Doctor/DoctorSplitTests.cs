@@ -41,6 +41,22 @@ public sealed class DoctorSplitTests
     }
 
     [Fact]
+    public void DivergedLog_BesideARivalWithoutALeader_IsStillReported()
+    {
+        const string Metrics = """
+            kvstore_rival_revision{Remote="2"} 2
+            kvstore_rival_has_leader{Remote="2"} 0
+            kvstore_peer_log_diverged{Remote="1"} 1
+
+            """;
+        var running = Recovered(rivals: []) with { Metrics = new MetricsPage(Metrics) };
+        ExaminedMember[] members = [new(Listed(1), Reading: null), new(Listed(5), running)];
+        var cluster = new ExaminedCluster(DateTimeOffset.UnixEpoch, members, []) { Compared = [running] };
+
+        Find(Doctor.Judge(cluster, ignored: []), "ClusterSplit").Text.Should().EndWith("m5 differs from m1.");
+    }
+
+    [Fact]
     public void Members_WithoutALeader_AreListedWithTheirOwnRevisions()
     {
         MemberReading[] readings = [Leaderless(1, revision: 4), Leaderless(2, revision: 7), Leaderless(3, revision: 7)];

@@ -19,7 +19,10 @@ internal static class AgreementChecks
     {
         var serving = cluster.Compared.Where(static reading => reading.HasRead).ToList();
         var split = OfTwins(cluster) ?? OfLeaders(cluster, serving) ?? OfLists(cluster, serving);
-        if ((SplitChecks.Of(cluster, split) ?? SplitChecks.OfDivergedLogs(cluster)) is { } parts)
+        var parts = SplitChecks.Of(cluster, split);
+        if (parts is not { Severity: Severity.Critical })
+            parts = SplitChecks.OfDivergedLogs(cluster) ?? parts;
+        if (parts is not null)
             return [parts];
 
         // Prefer a symptom that names a member, because it says more.

@@ -150,7 +150,8 @@ internal sealed partial class Prescriptions
             member.IsReadReplica ? $"`kvctl member add {name} --peer-urls {urls} --read-replica`"
             : member.IsLearner ? $"`kvctl member add {name} --peer-urls {urls} --learner`"
             : $"`kvctl member add {name} --peer-urls {urls}`";
-        return $"run `kvctl member remove {member.ID:x}` and {add}. Start it with an empty data directory, and the settings that this prints.";
+        return $"run `kvctl member remove {member.ID:x}` and {add}. Start it with an empty data directory, and the settings that this prints. "
+            + "Keep its old data, which may have writes that the cluster lacks.";
     }
 
     /// <summary>
