@@ -31,6 +31,26 @@ public sealed class GivenPathTests : IDisposable
         full.Errors.Should().Contain("No space left");
     }
 
+    [Theory]
+    [InlineData("snapshot save /dev/fd/3 3> got")]
+    [InlineData("snapshot save got")]
+    [InlineData("export --output got")]
+    public async Task Output_ThatDoesNotReachTheDisk_FailsTheCommand(string command)
+    {
+        Assert.SkipUnless(File.Exists("/usr/bin/strace"), "strace is not installed");
+        await _machine.StartAsync();
+        const string FailFirstSync = "strace -f -o trace --trace=fsync --inject=fsync:error=EIO:when=1";
+
+        var result = await _machine.AttemptAsync($"{FailFirstSync} kvctl {command}");
+
+        result.ExitCode.Should().NotBe(0);
+        result.Errors.Should().Contain("Input/output error");
+    }
+
+    [Fact]
+    public async Task Export_ToAMistypedDevice_IsRefused() =>
+        (await _machine.AttemptAsync("kvctl export --output /dev/stdot")).Errors.Should().Contain("is no device");
+
     [Fact]
     public async Task Report_ToADescriptor_KeepsWhatItsFileHas()
     {

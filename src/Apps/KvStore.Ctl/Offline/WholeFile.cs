@@ -16,7 +16,7 @@ internal static class WholeFile
             await using (var file = Create(part))
             {
                 result = await write(file);
-                file.Flush(flushToDisk: true);
+                OutputFiles.Sync(file);
             }
 
             File.Move(part, target, overwrite: true);

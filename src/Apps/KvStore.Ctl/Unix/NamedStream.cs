@@ -1,4 +1,5 @@
 using KvStore.Platform.Linux;
+using Microsoft.Win32.SafeHandles;
 
 namespace KvStore.Ctl;
 
@@ -16,7 +17,12 @@ internal static class NamedStream
         async Task<T> OpenAndWriteAsync()
         {
             await using var stream = Open(path);
-            return await write(stream);
+            var result = await write(stream);
+            using var handle = OutputFiles.DescriptorOf(path) is { } descriptor
+                ? new SafeFileHandle(descriptor, ownsHandle: false)
+                : ((FileStream)stream).SafeFileHandle;
+            OutputFiles.Sync(handle, path);
+            return result;
         }
     }
 

@@ -76,7 +76,7 @@ internal sealed class AuditFile : IAuditFile
         try
         {
             using var file = Open();
-            file.Flush(flushToDisk: true);
+            OutputFiles.Sync(file);
             if (!_isNameSynced)
                 FileNames.Sync(_path);
             _isNameSynced = true;

@@ -109,7 +109,7 @@ internal static class SelfSignedCertificates
         using (var file = new FileStream(unfinished, options))
         {
             file.Write(Encoding.ASCII.GetBytes(text));
-            file.Flush(flushToDisk: true);
+            OutputFiles.Sync(file);
         }
 
         File.Move(unfinished, path, overwrite: true);

@@ -100,7 +100,7 @@ internal sealed class OldLogFiles(string current, LogRotation rotation, TimeProv
         {
             using (var to = new GZipStream(file, CompressionLevel.Fastest, leaveOpen: true))
                 from.CopyTo(to);
-            file.Flush(flushToDisk: true);
+            OutputFiles.Sync(file);
         }
 
         File.Move(unfinished, path + CompressedEnd, overwrite: true);

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Runtime.InteropServices;
+using Microsoft.Win32.SafeHandles;
 
 namespace KvStore.Platform.Linux;
 
@@ -51,6 +52,27 @@ public static class OutputFiles
         var error = Marshal.GetLastPInvokeErrorMessage();
         file.Dispose();
         throw new IOException($"append to {path}: {error}");
+    }
+
+    /// <summary>
+    /// Writes the stream's buffer, and syncs the file. On Linux, .NET 10's own sync reports success when fsync fails.
+    /// </summary>
+    public static void Sync(FileStream file)
+    {
+        file.Flush(flushToDisk: !OperatingSystem.IsLinux());
+        if (OperatingSystem.IsLinux())
+            Sync(file.SafeFileHandle, file.Name);
+    }
+
+    /// <summary>
+    /// Waits until the file is on its disk. A pipe, a socket or a terminal has none, which is no error.
+    /// </summary>
+    public static void Sync(SafeFileHandle file, string path)
+    {
+        const int Invalid = 22; // EINVAL
+        const int NotSupported = 95; // ENOTSUP
+        if (Libc.FileSync(file) != 0 && Marshal.GetLastPInvokeError() is not (Invalid or NotSupported))
+            throw new IOException($"sync {path}: {Marshal.GetLastPInvokeErrorMessage()}");
     }
 
     /// <summary>False if the open file was moved or deleted, so that the path no longer leads to it.</summary>

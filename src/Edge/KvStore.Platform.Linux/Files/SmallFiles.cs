@@ -92,7 +92,7 @@ public static class SmallFiles
         if (mode != Private)
             File.SetUnixFileMode(file.SafeFileHandle, mode);
         file.Write(content);
-        file.Flush(flushToDisk: true);
+        OutputFiles.Sync(file);
     }
 
     /// <summary>Replaces a file atomically and durably.</summary>

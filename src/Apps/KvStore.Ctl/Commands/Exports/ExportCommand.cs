@@ -73,6 +73,12 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
         if (OutputFiles.IsStream(path))
             return NamedStream.WriteAsync(path, stream => ExportToStreamAsync(call, prefix, stream), call.Stopping);
         var target = FileNames.FollowLinks(path);
+        // A mistyped device would become a regular file, which is gone after a reboot.
+        if (Path.GetDirectoryName(Path.GetFullPath(target)) == "/dev")
+            throw new CtlException(
+                ExitCode.BadArguments,
+                $"--output needs the name of a regular file; {path} is no device"
+            );
         if (Path.GetDirectoryName(target) is { } folder && !Directory.Exists(folder))
             throw new DirectoryNotFoundException($"the folder of --output does not exist: {folder}");
         var snapshot = GoText.ToUnicode(call.Line.GetRequiredValue<string>("--snapshot"));
