@@ -84,7 +84,7 @@ internal sealed partial class AgeMeasures(AgingCluster cluster)
 
     private async Task MeasureStartAsync(ServerProcess member)
     {
-        await cluster.RestartAsync(member, kills: false);
+        await AgingCluster.RestartAsync(member, kills: false);
         var work = WorkOf(member);
         Add("start, processor seconds", work.Seconds, slack: 0.2);
         Add("start, MiB read", work.ReadMebibytes, slack: SegmentMebibytes);

@@ -104,7 +104,7 @@ internal sealed class AgingCluster : IDisposable
 
     public Task<MetricsPage> MetricsAsync(ServerProcess member) => MetricsPage.ReadAsync(_http, member);
 
-    public async Task RestartAsync(ServerProcess member, bool kills)
+    public static async Task RestartAsync(ServerProcess member, bool kills)
     {
         Assert.False(member.Process.HasExited, $"{member.Name} has ended by itself");
         await (kills ? member.KillAsync() : member.TerminateAsync());

@@ -35,7 +35,7 @@ public sealed class ShapeSoakTests(ITestOutputHelper output)
             if (txn % shape.BurstTxns == 0)
                 await AgingCluster.RetryAsync(() => ShapedWriter.CompactAsync(cluster.Client));
             if (txn == shape.TxnsToFill)
-                await cluster.RestartAsync(cluster.Oldest, kills: seed % 2 == 0);
+                await AgingCluster.RestartAsync(cluster.Oldest, kills: seed % 2 == 0);
         }
 
         await cluster.SettleAsync();

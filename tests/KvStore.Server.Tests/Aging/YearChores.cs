@@ -79,6 +79,6 @@ internal sealed class YearChores(AgingCluster cluster)
     private Task RestartAsync()
     {
         _restarts++;
-        return cluster.RestartAsync(cluster.Processes.Members[1 + (_restarts % 2)], kills: _restarts % 3 == 0);
+        return AgingCluster.RestartAsync(cluster.Processes.Members[1 + (_restarts % 2)], kills: _restarts % 3 == 0);
     }
 }
