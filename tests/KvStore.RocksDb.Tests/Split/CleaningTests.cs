@@ -189,6 +189,46 @@ public sealed class CleaningTests : IDisposable
         store.Marks.WordCount.Should().Be(0);
     }
 
+    [Theory]
+    [InlineData(40, CleaningResult.Postponed)]
+    [InlineData(110, CleaningResult.Done)]
+    public void Cleaning_ThatBorrows_LeavesRoomForASegmentOfTheLog(int spareValues, CleaningResult result)
+    {
+        var free = (64L << 20) + (spareValues * ValueBytes);
+        using var store = RocksOrderedStore.Open(_directory, Reporting with { FreeBytes = _ => free });
+        FlushFiles(store, 1);
+        Delete(store, static revision => revision < 50);
+
+        store.Clean();
+
+        _results.Should().Equal(result);
+    }
+
+    [Fact]
+    public void DeadFile_WithFewFreeInodes_Goes()
+    {
+        using var store = RocksOrderedStore.Open(_directory, Reporting with { FreeInodes = static _ => 5 });
+        FlushFiles(store, 1);
+        Delete(store, static _ => true);
+
+        store.Clean();
+
+        _results.Should().Equal(CleaningResult.Done);
+    }
+
+    [Fact]
+    public void Files_OfAnEarlierLoad_AreCountedInSteps()
+    {
+        using var store = RocksOrderedStore.Open(_directory, _byHand);
+        FlushFiles(store, 2);
+        store.Clean();
+        Delete(store, static revision => revision % 10 == 0);
+
+        store.Clean().Should().BeTrue();
+
+        store.Sizes.DeadBytes.Should().BeCloseTo(10 * ValueBytes, ValueBytes);
+    }
+
     [Fact]
     public void Cleaning_OfFilesThatAScanKeeps_BorrowsOnlyOnce()
     {

@@ -15,6 +15,11 @@ internal sealed class CleaningRoom(ColumnFamily values, string directory, RocksS
     /// </summary>
     private const double KeptShareMin = 7.0 / 8;
 
+    private const int SegmentsInReserve = 3;
+
+    /// <summary>A rewrite that frees inodes needs only these beside its own: two tables and a new manifest.</summary>
+    private const int FlushInodes = 4;
+
     private readonly long _freeBytesAtStart = options.FreeBytes(directory);
 
     /// <summary>
@@ -37,13 +42,22 @@ internal sealed class CleaningRoom(ColumnFamily values, string directory, RocksS
     public bool Fits(ValueFile[] run)
     {
         var bytes = run.Sum(static file => file.LiveBytesMax);
-        if (options.FreeInodes(directory) < options.InodesToWrite(bytes))
+        var newFiles = bytes == 0 ? 0 : 1 + (bytes / TableSizes.For(bytes, options).TableFileBytes);
+        var inodes = newFiles < run.Length ? newFiles + FlushInodes : options.InodesToWrite(bytes);
+        if (options.FreeInodes(directory) < inodes)
             return false;
         var free = options.FreeBytes(directory);
         if (bytes == 0 || bytes <= free - options.LogReserveBytes)
             return true;
         var isInDebt = free < Math.Min(_freeBytesAtStart, options.LogReserveBytes) * KeptShareMin;
-        return bytes <= free / 2 && !isInDebt && !AreReplacedFilesKept && !run.Any(IsInACopy);
+        return bytes <= BorrowedBytesMax(free) && !isInDebt && !AreReplacedFilesKept && !run.Any(IsInACopy);
+    }
+
+    /// <summary>The log may need a new segment at any moment. While one fits, a rewrite leaves room for it.</summary>
+    private long BorrowedBytesMax(long freeBytes)
+    {
+        var segmentBytes = options.LogReserveBytes / SegmentsInReserve;
+        return (freeBytes >= segmentBytes ? freeBytes - segmentBytes : freeBytes) / 2;
     }
 
     /// <summary>A copy of the store, such as a backup reads, consists of hard links.</summary>

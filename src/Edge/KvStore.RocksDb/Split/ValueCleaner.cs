@@ -26,7 +26,7 @@ internal sealed class ValueCleaner(
     public long DeadBytes => Volatile.Read(ref _deadBytes);
 
     /// <summary>
-    /// How much of the old files one pass reads after a start: a quarter of what a small cloud volume delivers during
+    /// How much of the old files one pass reads: a quarter of what a small cloud volume delivers during
     /// the pause between two passes, and less in a small memory budget.
     /// </summary>
     private long OldBytesPerPass => options.TableFileBytes / 2;

@@ -9,31 +9,29 @@ namespace KvStore.RocksDb;
 /// </summary>
 internal sealed class ValueFiles(SplitFamilies families, ColumnFamily values)
 {
-    /// <summary>The files that existed when the store was opened. They may be gigabytes, and in no cache.</summary>
-    private readonly HashSet<string> _old = [.. values.Files().Select(static table => table.Name)];
+    /// <summary>The files after this revision were flushed since the last call of <see cref="Measure"/>.</summary>
+    private UInt128 _lastRevision = LastRevisionOf(values.Files().Select(static table => new ValueFile(table)));
 
     private Dictionary<string, ValueFile> _measured = [];
     private DeletionMarks _measuredMarks = DeletionMarks.None;
 
     /// <summary>The files in the order of their first revisions.</summary>
     /// <param name="oldBytesMax">
-    /// Once this much of the old files is read, the rest waits for the next call. New files are always read, so that
-    /// the count keeps up with the writer.
+    /// A call reads as much as was flushed since the last call, so that it keeps up with the writer, and this much
+    /// more. The rest waits for the next call, because it may be gigabytes that are in no cache.
     /// </param>
     /// <param name="closing">Ends the reading.</param>
     public ValueFile[] Measure(long oldBytesMax, CancellationToken closing)
     {
-        var unread = List().Where(static file => file.IsUncounted);
-        var oldBytes = 0L;
-        foreach (var file in unread.OrderByDescending(static file => file.Marks))
+        var files = List();
+        var flushedBytes = files.Where(file => file.Last > _lastRevision).Sum(static file => file.Bytes);
+        _lastRevision = LastRevisionOf(files);
+        var readBytes = 0L;
+        foreach (var file in files.Where(static file => file.IsUncounted).OrderByDescending(static file => file.Marks))
         {
-            if (_old.Contains(file.Table.Name))
-            {
-                if (oldBytes >= oldBytesMax)
-                    continue;
-                oldBytes += file.Bytes;
-            }
-
+            if (readBytes - flushedBytes >= oldBytesMax)
+                break;
+            readBytes += file.Bytes;
             using var scan = families.ScanStoredValues(file.First, file.Last);
             _measured[file.Table.Name] = Count(file with { Sizes = ValueSizes.Read(scan, closing) }, _measuredMarks);
         }
@@ -49,6 +47,9 @@ internal sealed class ValueFiles(SplitFamilies families, ColumnFamily values)
         _measuredMarks = marks;
         return InOrder();
     }
+
+    private static UInt128 LastRevisionOf(IEnumerable<ValueFile> files) =>
+        files.Select(static file => file.Last).DefaultIfEmpty().Max();
 
     private ValueFile[] InOrder() => [.. _measured.Values.OrderBy(static file => file.First)];
 
