@@ -128,7 +128,7 @@ public sealed class DefragmentTests : IAsyncLifetime
             .Be("ResourceExhausted: etcdserver: mvcc: database space exceeded");
 
         await host.CallAsync<LeaseRevokeResponse>("Lease/LeaseRevoke", new LeaseRevokeRequest { ID = 1 });
-        (await StatusAsync(host)).DbSize.Should().Be(2 * 64);
+        (await StatusAsync(host)).DbSizeInUse.Should().Be(2 * 64);
     }
 
     [Theory]

@@ -49,7 +49,7 @@ public sealed class DoctorSplitTests
             kvstore_peer_log_diverged{Remote="1"} 1
 
             """;
-        var running = Recovered(rivals: []) with { Metrics = new MetricsPage(Metrics) };
+        var running = Recovered(rivals: []) with { Members = [Listed(1), Listed(5)], Metrics = new(Metrics) };
         ExaminedMember[] members = [new(Listed(1), Reading: null), new(Listed(5), running)];
         var cluster = new ExaminedCluster(DateTimeOffset.UnixEpoch, members, []) { Compared = [running] };
 

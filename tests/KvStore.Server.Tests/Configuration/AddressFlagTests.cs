@@ -65,7 +65,7 @@ public sealed class AddressFlagTests
             sharesPorts: false,
             new AnyAddress(isIpv4Only: false, Serilog.Core.Logger.None)
         );
-        var url = "unix://" + new string('a', 107);
+        var url = "unix://" + new string('a', 108);
         var refusal = Invoking(() => sockets.Bind("listen-client-urls", [ServerUrl.Parse("listen-client-urls", url)]))
             .Should()
             .ThrowExactly<StartException>()
