@@ -97,6 +97,8 @@ public sealed class WrongDataTests : IDisposable
 
         await _members[2].KillAsync();
         await AssertFencedAsync(copied, "is an older copy that lacks acknowledged entries");
+        var check = await ChildProcess.RunAsync(Checkout.Server, ["check", .. copied.Arguments]);
+        check.Output.Should().Contain("the directory is fenced");
         var shown = await CtlAt(copied).RunAsync("member", "trust", "--data-dir", DirectoryOf(copied), "--dry-run");
         shown.ExitCode.Should().Be(0);
         shown.Errors.Should().Contain("run \"kvctl member recover\" for");

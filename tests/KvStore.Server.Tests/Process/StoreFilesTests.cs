@@ -106,6 +106,22 @@ public sealed class StoreFilesTests : IDisposable
         await member.UntilReadyAsync();
     }
 
+    [Theory]
+    [InlineData("rm snap/stores")]
+    [InlineData("rm -r snap/db-*")]
+    [InlineData("truncate -s 16 identity")]
+    public async Task IncompleteDirectory_OfAMemberThatHasRun_FailsTheCheck(string damage)
+    {
+        await FillAndStopAsync(_member);
+        var damaged = await ChildProcess.RunAsync("env", ["-C", Path.Combine(Data, "member"), "sh", "-c", damage]);
+        damaged.ExitCode.Should().Be(0);
+
+        var check = await ChildProcess.RunAsync(Checkout.Server, ["check", .. _member.Arguments]);
+
+        check.ExitCode.Should().Be(1);
+        check.Output.Should().StartWith("error: ");
+    }
+
     /// <summary>Writes 6 MB to keys in random order.</summary>
     private static async Task FillAndStopAsync(ServerProcess member)
     {

@@ -44,13 +44,13 @@ internal sealed class HostCheck(ServerOptions options, string? unitFile, CheckRe
             var used = TakeoverFiles.InUse(_files, _given);
             var isOfEtcd = TakeoverFiles.Find(_files, _given) == DirectoryOwner.Etcd;
             hasData = isOfEtcd || MemberData.HasLog(_files, used);
-            // A log without a store is only a warning: a first start that was killed leaves an empty log and no store.
-            if (hasData && _files.List(used.StoreDirectory).Count == 0)
-                report.Warn(
-                    $"--data-dir: the member has a log, but no store in {used.StoreDirectory}, so a start may fail; is its disk mounted?"
-                );
-            if (hasData && !isOfEtcd)
-                StoreFilesCheck.Run(_files, used, report);
+            var identity = (hasData ? new IdentityFile(_files, used) : IdentityFile.WithoutLog(_files, used)).Read();
+            // Only a warning: the peers may agree at the next start.
+            if (identity?.Fence is { } fence)
+                report.Warn($"--data-dir: the directory is fenced, so a start may be refused: {fence.Reason}");
+            var hasStoreOfEtcd = isOfEtcd && _files.List(used.StoreDirectory).Count > 0;
+            if (hasData && !hasStoreOfEtcd)
+                StoreFilesCheck.Run(_files, used, hasRun: identity is not null, report);
             // Only a warning: a start first removes the copy of an interrupted conversion, which may make room.
             if (LayoutConversion.Obstacle(_files, used, options.StoreLayout) is { } obstacle)
                 report.Warn(obstacle);

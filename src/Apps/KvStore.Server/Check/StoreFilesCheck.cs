@@ -12,7 +12,7 @@ internal static class StoreFilesCheck
     /// <summary>A running member replaces files meanwhile, so only a failure that repeats shows damage.</summary>
     private const int Attempts = 5;
 
-    public static void Run(IFileSystem files, NodeOptions node, CheckReport report)
+    public static void Run(IFileSystem files, NodeOptions node, bool hasRun, CheckReport report)
     {
         var failure = TryOpen(files, node);
         var isRepeated = false;
@@ -23,10 +23,13 @@ internal static class StoreFilesCheck
             isRepeated |= failure?.Message == earlier;
         }
 
-        if (isRepeated && failure is { Failure: StorageFailure.Corrupt })
+        if (failure is null)
+            return;
+        // A first start that was killed leaves no store or an unfinished one, which the next start completes.
+        var isLost = hasRun && failure.Failure == StorageFailure.NotFound;
+        if (isRepeated && (isLost || failure.Failure == StorageFailure.Corrupt))
             report.Error($"--data-dir: {Remedies.AddedTo(failure.Message)}");
-        // Only a warning: a first start that was killed leaves an unfinished store, which the next start completes.
-        else if (failure is not null)
+        else
             report.Warn($"--data-dir: cannot read the store, so a start may fail: {failure.Message}");
     }
 
@@ -34,7 +37,11 @@ internal static class StoreFilesCheck
     {
         var stores = new RocksOrderedStoreProvider(new RocksStoreOptions());
         if (StoppedMember.TryFind(files, stores, node) is not { } directory)
-            return null;
+        {
+            var missing = $"the member has a log, but no store in {node.StoreDirectory} (is its disk mounted?)";
+            return new StorageException(StorageFailure.NotFound, missing);
+        }
+
         try
         {
             using var store = RocksOrderedStore.OpenForReading(directory);
