@@ -74,7 +74,8 @@ public sealed class StoreFilesTests : IDisposable
             .RunBy("strace")
             .Behind("-Df", "--seccomp-bpf", "--trace=sync_file_range", "-o", trace, Checkout.Server);
 
-        await FillAndStopAsync(traced);
+        // Few puts, because each call of a traced member may have to wait until strace gets a processor.
+        await FillAndStopAsync(traced, puts: 30);
 
         // Each call covers the file from its start, so the shortest one shows the size of a piece.
         var calls = Regex.Matches(await File.ReadAllTextAsync(trace), @", 0, (\d+), SYNC_FILE_RANGE_WAIT_BEFORE");
@@ -123,13 +124,12 @@ public sealed class StoreFilesTests : IDisposable
     }
 
     /// <summary>Writes 6 MB to keys in random order.</summary>
-    private static async Task FillAndStopAsync(ServerProcess member)
+    private static async Task FillAndStopAsync(ServerProcess member, int puts = 600)
     {
         member.Start();
         await member.UntilReadyAsync();
-        await Kvctl
-            .At(member.Endpoint)
-            .SucceedAsync("bench", "put", "--total=600", "--key-space=100000", "--val-size=10000", "--warm-up=0s");
+        string[] load = [$"--total={puts}", $"--val-size={6_000_000 / puts}", "--key-space=100000", "--warm-up=0s"];
+        await Kvctl.At(member.Endpoint).SucceedAsync(["bench", "put", .. load]);
         await member.TerminateAsync();
     }
 }
