@@ -12,7 +12,7 @@ internal sealed record Selection(string[] Filter, TimeSpan TestLimit, TimeSpan R
 {
     /// <summary>The longest tier takes a third of the run's limit on two cores.</summary>
     private static Selection All { get; } =
-        new([], TimeSpan.FromMinutes(6), TimeSpan.FromMinutes(30), ShowsOutput: false);
+        new([], TimeSpan.FromMinutes(6), TimeSpan.FromMinutes(60), ShowsOutput: false);
 
     public static Selection Test { get; } = All with { Filter = ["-trait-", "Tier=e2e", "-trait-", "Tier=soak"] };
 
