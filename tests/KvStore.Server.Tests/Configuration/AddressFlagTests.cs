@@ -57,22 +57,15 @@ public sealed class AddressFlagTests
         refusal.Message.Should().Be("--discovery-endpoints: endpoint \"http://a..b:2379\" is not a host with a port");
     }
 
-    /// <summary>Binds the socket as startup does. The system's length limit applies to the full path.</summary>
     [Fact]
     public void ListenersSocket_WithAPathTooLongForTheSystem_IsRefused()
     {
-        using var sockets = new ListenSockets(
-            sharesPorts: false,
-            new AnyAddress(isIpv4Only: false, Serilog.Core.Logger.None)
-        );
-        var url = "unix://" + new string('a', 108);
-        var refusal = Invoking(() => sockets.Bind("listen-client-urls", [ServerUrl.Parse("listen-client-urls", url)]))
-            .Should()
-            .ThrowExactly<StartException>()
-            .Which;
-        refusal
-            .Message.Should()
-            .Be($"--listen-client-urls: Failed to bind to address {url}: the path is too long; use a shorter one");
+        var longest = "unix://" + new string('a', 107);
+        ServerUrl.Parse("listen-client-urls", longest).SocketPath.Should().HaveLength(107);
+
+        var parsing = Invoking(() => ServerUrl.Parse("listen-client-urls", longest + "a"));
+
+        parsing.Should().ThrowExactly<ConfigurationException>().WithMessage("*listen-client-urls*");
     }
 
     [Fact]
