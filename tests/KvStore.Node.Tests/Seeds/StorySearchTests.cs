@@ -28,6 +28,7 @@ public sealed class StorySearchTests
     [InlineData("grow from m1; boot m1 without its disk; stop m2; stop m3")]
     [InlineData("found together; boot m1 without its disk; stop m2; stop m3")]
     [InlineData("grow from m1; remove and add m3; revert m3 to the common copy; revert m1 to when it was alone")]
+    [InlineData("found together; stop all; boot m1 without its disk; start all; recover m2")]
     public void LongerStory_KeepsTheRules(string text)
     {
         var result = Story.Play(StoryPlot.TryParse(text)!, seed: 1);

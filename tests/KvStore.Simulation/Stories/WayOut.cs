@@ -39,7 +39,7 @@ internal sealed class WayOut(Story story)
         if (serving is null)
         {
             // A removed member is no part of its cluster, so it need not say how to revive that cluster.
-            if (machine.Directory.IsRemoved)
+            if (machine.Directory.IsRemoved || text.Contains(Remedies.AfterRemoval, StringComparison.Ordinal))
                 return;
             serving = RecoverNewest(machine, text);
         }

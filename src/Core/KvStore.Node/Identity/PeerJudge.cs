@@ -144,6 +144,9 @@ public sealed class PeerJudge(IdentityRecord record, NodeStatus status, bool has
     {
         if (report.Identity is not { } peer)
             return report.Kind == MemberReport.Types.Kind.Empty && History == 0;
+        // A recovered peer has forgotten this member's directory, and counts the objectors as removed.
+        if (report.Removed.Contains(Own.Member))
+            return false;
         var isComparable = History == 0 || (record.SharesHistory(peer) && !record.Lineage.IsForgottenBy(peer.Lineage));
         var verdict = Judge(new MemberId(peer.Member), peer);
         return isComparable && verdict is PeerVerdict.Admitted or PeerVerdict.DirectoryIsOld;
