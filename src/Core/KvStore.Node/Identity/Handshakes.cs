@@ -118,7 +118,7 @@ public sealed class Handshakes(IdentityRecord record)
     /// </summary>
     public bool HasDivergedFrom(MemberId peer) => _diverged.Contains(peer);
 
-    public PeerJudge JudgeAt(NodeStatus status) => new(record, status, HasKeys);
+    public PeerJudge JudgeAt(NodeStatus status) => new(record, status, HasKeys) { Admitted = _heard.Keys };
 
     /// <summary>
     /// Judges a peer that connects and claims to be <paramref name="from"/>, and learns from it if it is admitted. An

@@ -1,3 +1,4 @@
+using System.Linq;
 using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol.Identities;
@@ -14,6 +15,9 @@ namespace KvStore.Node;
 /// <param name="hasKeys">True if clients have written to this member's store.</param>
 public sealed class PeerJudge(IdentityRecord record, NodeStatus status, bool hasKeys)
 {
+    /// <summary>The peers that this process has admitted.</summary>
+    internal IReadOnlyCollection<MemberId> Admitted { get; init; } = [];
+
     internal bool MayBeInUse => record.Opened.HasHadLeader || hasKeys;
 
     private Introduction Own => record.Content;
@@ -92,7 +96,7 @@ public sealed class PeerJudge(IdentityRecord record, NodeStatus status, bool has
         if (KnowsOtherDirectory(peer))
             return IsOwnDirectoryAtFault(peer) ? PeerVerdict.OwnDirectoryIsNew : PeerVerdict.OtherHistory;
 
-        if (historiesDiffer || restoresDiffer || IsStrangerToRestore(peer))
+        if (historiesDiffer || restoresDiffer || IsStrangerToRestore(peer) || HasAdmittedRivalOf(peer))
             return PeerVerdict.OtherHistory;
 
         // An older copy that has committed entries of its own must not be taken for one that can be discarded.
@@ -195,6 +199,20 @@ public sealed class PeerJudge(IdentityRecord record, NodeStatus status, bool has
     /// </summary>
     private bool IsStrangerToRestore(Introduction peer) =>
         Own.RestoredAt != 0 && !status.Lists(peer.Member) && !record.SharesHistory(peer);
+
+    /// <summary>
+    /// True if a third member was restored twice, and this process has admitted one directory, but the peer knows the
+    /// other. This member may be electing a leader with the admitted directory, so it must not take the peer's history
+    /// ID. If the peer has a leader, the majority is on the peer's side.
+    /// </summary>
+    private bool HasAdmittedRivalOf(Introduction peer)
+    {
+        if (History != 0 || peer.History == 0 || peer.HasLeader)
+            return false;
+        var restored = Own.Others.Where(static other => other is { IsRestoredToo: true, Directory: not 0 });
+        var admitted = restored.Where(other => Admitted.Contains(new MemberId(other.Member)));
+        return admitted.Any(other => peer.Find(other.Member).HasOtherDirectoryThan(other.Directory));
+    }
 
     /// <summary>
     /// True if the member once had an etcd data directory, but now runs on a directory that began empty. This check is
