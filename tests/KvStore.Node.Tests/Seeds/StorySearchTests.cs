@@ -29,11 +29,24 @@ public sealed class StorySearchTests
     [InlineData("found together; boot m1 without its disk; stop m2; stop m3")]
     [InlineData("grow from m1; remove and add m3; revert m3 to the common copy; revert m1 to when it was alone")]
     [InlineData("found together; stop all; boot m1 without its disk; start all; recover m2")]
+    [InlineData("found together; stop all; boot m1 without its disk; restore m2 alone; boot m3 without its disk")]
+    [InlineData("found together; recover m1; remove and add m2; revert m1 by one step; revert m1 by one step")]
+    [InlineData("grow from m1; recover m1; remove and add m2; remove and add m3; revert m1 to when it was alone")]
     public void LongerStory_KeepsTheRules(string text)
     {
         var result = Story.Play(StoryPlot.TryParse(text)!, seed: 1);
 
         result.Failure.Should().BeNull();
         result.Reached.Should().ContainKey("a directory was fenced");
+    }
+
+    [Fact]
+    public void MemberBetweenTwoRestoresOfOneBackup_StaysWithOneOfThem()
+    {
+        const string Text = "found together; restore m1 alone; restore m2 alone; restore m1 alone; restore m3 alone";
+
+        var results = Enumerable.Range(1, 20).Select(seed => Story.Play(StoryPlot.TryParse(Text)!, (ulong)seed));
+
+        results.Select(static result => result.Failure).Should().AllBe(null);
     }
 }

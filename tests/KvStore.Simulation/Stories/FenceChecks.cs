@@ -64,9 +64,17 @@ internal sealed class FenceChecks(Story story)
     {
         var directory = machine.Directory;
         Fence(machine);
-        var objecting = peers.Where(peer => Objects(peer.Report, machine)).ToList();
-        foreach (var peer in objecting)
-            directory.Objectors[story.Datacenter.At(peer.Urls)] = new MemberId(peer.Report.Member);
+        if (IsEmptyAndReassigned(machine) && decision is StartDecision.Start)
+            directory.Objectors.Clear();
+        directory.RefusedFlags = machine.Flags;
+        foreach (var peer in peers.Where(peer => Objects(peer.Report, machine)))
+        {
+            // The operator has decided against the members that a restore or a recovery has left behind.
+            var objector = story.Datacenter.At(peer.Urls);
+            if (!story.At(objector).Directory.IsLeftBehindBy(directory))
+                directory.Objectors[objector] = new MemberId(peer.Report.Member);
+        }
+
         if (decision is not StartDecision.Start)
             return;
 
@@ -97,11 +105,19 @@ internal sealed class FenceChecks(Story story)
         if (!_leaderships.Add(leadership))
             return directory.Log!;
         if (directory.Log is null)
-            directory.Log = new TrueLog(null) { IsAccident = directory.IsMountPoint && status.Members.Count == 1 };
+            directory.Log = BeginHistory(directory, status);
         else if (status.CommitTerm.First <= directory.Log.Committed)
             directory.Log = new TrueLog(divergesFrom: directory.Log);
         return directory.Log;
     }
+
+    private TrueLog BeginHistory(StoryDirectory directory, NodeStatus status) =>
+        new(divergesFrom: null)
+        {
+            IsAccident = directory.IsMountPoint && status.Members.Count == 1,
+            IsByOperator = directory.IsByOperator,
+            Began = World.Now,
+        };
 
     private void Fence(StoryMachine machine)
     {
@@ -116,9 +132,19 @@ internal sealed class FenceChecks(Story story)
     {
         var directory = machine.Directory;
         var hasDiverged = story.Machines.Any(other => directory.MayHaveDivergedFrom(other.Directory));
-        if (directory.IsOwnAndNewest && !directory.IsRemoved && !hasDiverged)
+        var isSuperseded = story.Machines.Any(other => directory.IsSupersededAt(other.Directory));
+        if (directory.IsOwnAndNewest && !directory.IsRemoved && !hasDiverged && !isSuperseded)
             World.Fail($"FENCE-2: the own, newest directory of {machine} is refused");
     }
+
+    /// <summary>
+    /// True if an operator has changed the flags from joining to bootstrapping another list of members. The peers have
+    /// objected to the joining member's ID, and a directory without a log has nothing else to object to.
+    /// </summary>
+    private static bool IsEmptyAndReassigned(StoryMachine machine) =>
+        machine.Directory is { Member.IsNone: true, RefusedFlags: { State: InitialState.Existing } refused }
+        && machine.Flags.State == InitialState.New
+        && machine.Flags.Cluster.Cluster != refused.Cluster.Cluster;
 
     /// <summary>True if the report knows the machine's member with another directory, or with a longer log.</summary>
     private static bool Objects(MemberReport report, StoryMachine machine)

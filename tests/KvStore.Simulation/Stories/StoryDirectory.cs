@@ -10,6 +10,9 @@ internal sealed class StoryDirectory(DataDirectory data)
     /// <summary>True if this is what a machine finds when its disk is not mounted.</summary>
     public bool IsMountPoint { get; init; }
 
+    /// <summary>True if a restore or a recovery has made this directory.</summary>
+    public bool IsByOperator { get; init; }
+
     /// <summary>None until a process has taken part with this directory.</summary>
     public MemberId Member { get; set; }
 
@@ -24,6 +27,9 @@ internal sealed class StoryDirectory(DataDirectory data)
 
     public bool IsFenced { get; set; }
 
+    /// <summary>The flags with which a process has last asked its peers about this fenced directory.</summary>
+    public InitialFlags? RefusedFlags { get; set; }
+
     /// <summary>The machines that have objected to this fenced directory, with the member that ran on each.</summary>
     public Dictionary<Machine, MemberId> Objectors { get; private init; } = [];
 
@@ -36,6 +42,19 @@ internal sealed class StoryDirectory(DataDirectory data)
             : !Log.History.IsAccident && Log.Newest.GetValueOrDefault(Member) == this;
 
     private bool IsCopy { get; init; }
+
+    /// <summary>
+    /// True if an operator has ended this directory's part in the other one's cluster. Either this is a restore under
+    /// an ID that the restored cluster has removed, or it is a copy from before that cluster's restore or recovery.
+    /// </summary>
+    public bool IsSupersededAt(StoryDirectory other) =>
+        Log is null
+            ? other.Log?.History is { IsByOperator: true } restored && restored.Removed.Contains(Member)
+            : IsCopy && IsLeftBehindBy(other) && other.Log!.Newest.ContainsKey(Member);
+
+    /// <summary>True if a restore or a recovery has begun the other directory's history after this one's.</summary>
+    public bool IsLeftBehindBy(StoryDirectory other) =>
+        other.Log?.History is { IsByOperator: true } later && later.Began > Log?.History.Began;
 
     public bool SharesHistoryWith(StoryDirectory other) => Log is not null && Log.History == other.Log?.History;
 

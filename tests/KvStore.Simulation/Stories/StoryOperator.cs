@@ -181,6 +181,6 @@ internal sealed class StoryOperator(Story story)
         var data = story.EmptyData();
         var dated = plan with { TermMin = RestoreClock.TermAt(story.Date) };
         SnapshotRestore.Run(data.Disk, data.Stores, NoTrace.Instance, fill, dated, Story.Options);
-        machine.Directory = new StoryDirectory(data);
+        machine.Directory = new StoryDirectory(data) { IsByOperator = true };
     }
 }

@@ -24,6 +24,8 @@ public sealed class StorySearch(ulong seed)
             foreach (var result in plots.AsParallel().AsOrdered().Select(plot => Story.Play(plot, seed)))
             {
                 Count(result);
+                if (result.Failure is not null)
+                    progress.WriteLine($"fails: {result.Plot}");
                 var next = result.Next.Where(step => !result.Plot.IsOnlyRenamed(step));
                 if (steps < depth)
                     longer.AddRange(next.Select(result.Plot.Then));

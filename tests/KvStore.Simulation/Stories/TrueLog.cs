@@ -16,6 +16,12 @@ internal sealed class TrueLog
     /// <summary>True if a member began this history alone, because its disk was not mounted.</summary>
     public bool IsAccident { get; init; }
 
+    /// <summary>True if a restore or a recovery began this history.</summary>
+    public bool IsByOperator { get; init; }
+
+    /// <summary>When the first leader was seen. Only the value of <see cref="History"/> is used.</summary>
+    public Instant Began { get; init; }
+
     public LogIndex Committed { get; set; }
 
     /// <summary>For each member, the directory with which it has last followed a leader of this log.</summary>

@@ -109,7 +109,8 @@ internal sealed class WayOut(Story story)
     /// <summary>No warning excuses the loss of a write from the log with which the operator has continued.</summary>
     private void MustKeepOrWarn(StoryDirectory directory, StoryDirectory source, List<int> kept, string text)
     {
-        var isWarnedOf = directory.Log != source.Log && text.Contains("may have writes", StringComparison.Ordinal);
+        var isContinued = directory == source || (directory.Log is not null && directory.Log == source.Log);
+        var isWarnedOf = !isContinued && text.Contains("may have writes", StringComparison.Ordinal);
         if (!isWarnedOf && directory.Writes.Except(kept).ToList() is [var lost, ..])
             World.Fail($"FENCE-3: write {lost} is lost after this advice: {text}");
     }
