@@ -191,7 +191,7 @@ public sealed class CleaningTests : IDisposable
 
     [Theory]
     [InlineData(40, CleaningResult.Postponed)]
-    [InlineData(110, CleaningResult.Done)]
+    [InlineData(60, CleaningResult.Done)]
     public void Cleaning_ThatBorrows_LeavesRoomForASegmentOfTheLog(int spareValues, CleaningResult result)
     {
         var free = (64L << 20) + (spareValues * ValueBytes);

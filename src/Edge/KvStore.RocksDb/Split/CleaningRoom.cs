@@ -57,7 +57,7 @@ internal sealed class CleaningRoom(ColumnFamily values, string directory, RocksS
     private long BorrowedBytesMax(long freeBytes)
     {
         var segmentBytes = options.LogReserveBytes / SegmentsInReserve;
-        return (freeBytes >= segmentBytes ? freeBytes - segmentBytes : freeBytes) / 2;
+        return freeBytes >= segmentBytes ? Math.Min(freeBytes - segmentBytes, freeBytes / 2) : freeBytes / 2;
     }
 
     /// <summary>A copy of the store, such as a backup reads, consists of hard links.</summary>
