@@ -142,6 +142,7 @@ internal sealed class LeaseService(
     )
     {
         var call = GrpcCall.Of(context);
+        call.EndsRequestsIfInterrupted = true;
         using var ending = leaders.Link(call, out var leaderLost);
         try
         {

@@ -40,6 +40,7 @@ internal sealed class WatchService(
     )
     {
         var call = GrpcCall.Of(context);
+        call.EndsRequestsIfInterrupted = true;
         using var ending = leaders.Link(call, out var leaderLost);
         var stream = new WatchStreamId(Interlocked.Increment(ref _streams));
         var queue = new WatchQueue { EndCall = call.GiveUp(), Client = CallRecorder.ClientOf(call) };
@@ -48,13 +49,9 @@ internal sealed class WatchService(
         {
             await context.WriteResponseHeadersAsync(Metadata.Empty).ConfigureAwait(false);
             var writer = new WatchWriter(node, stream, queue, call, responses, headers, _lane, measures, options);
-            await RunAsync(
-                    ReadAsync(call, stream, queue, requests, ending.Token),
-                    writer.RunAsync(ending.Token),
-                    queue,
-                    ending
-                )
-                .ConfigureAwait(false);
+            var reading = ReadAsync(call, stream, queue, requests, ending.Token);
+            var writing = writer.RunAsync(ending.Token);
+            await RunAsync(call, reading, writing, queue, ending).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (leaderLost.IsCancellationRequested)
         {
@@ -68,19 +65,26 @@ internal sealed class WatchService(
     }
 
     /// <summary>
-    /// Runs until the writing ends, or reading or writing fails. The end of the requests alone does not end the stream.
-    /// Waits for both tasks, because they use the call's objects.
+    /// Runs until the writing ends, the call is interrupted, or reading or writing fails. The end of the requests alone
+    /// does not end the stream. Waits for both tasks, because they use the call's objects.
     /// </summary>
-    private static async Task RunAsync(Task reading, Task writing, WatchQueue queue, CancellationTokenSource ending)
+    private static async Task RunAsync(
+        GrpcCall call,
+        Task reading,
+        Task writing,
+        WatchQueue queue,
+        CancellationTokenSource ending
+    )
     {
         await using var registration = ending
             .Token.UnsafeRegister(static q => ((WatchQueue)q!).Close(), queue)
             .ConfigureAwait(false);
         var first = await Task.WhenAny(reading, writing).ConfigureAwait(false);
-        if (!first.IsCompletedSuccessfully)
+        if (!first.IsCompletedSuccessfully || call.IsInterrupted)
             await ending.CancelAsync().ConfigureAwait(false);
         await Task.WhenAll(reading, writing).ConfigureAwait(false);
-        ending.Token.ThrowIfCancellationRequested();
+        if (!call.IsInterrupted)
+            ending.Token.ThrowIfCancellationRequested();
     }
 
     private async Task ReadAsync(
@@ -108,7 +112,7 @@ internal sealed class WatchService(
         // The body of a request to the JSON gateway ends even if its client is not done. As in etcd, the response stays
         // open until that client leaves.
         var isFromGrpcClient = call.Origin == call.Http;
-        if (isFromGrpcClient)
+        if (isFromGrpcClient && !call.IsInterrupted)
             await _lane.PostAsync(WatchMessage.EndRequests(stream), cancellationToken).ConfigureAwait(false);
     }
 

@@ -84,6 +84,16 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     /// <summary>True if the next message of a stream has arrived, so that reading it neither waits nor fails.</summary>
     public bool HasNextRequest => _request is { HasNext: true };
 
+    /// <summary>
+    /// If true, a read that waits while the call is reset, times out or is stopped reports the end of the requests. The
+    /// handler may then just return, and the call still ends with the status of that cause. Set this for streams that
+    /// clients usually cancel, because each await would throw the exception again.
+    /// </summary>
+    public bool EndsRequestsIfInterrupted { get; set; }
+
+    /// <summary>True if the requests have ended by <see cref="EndsRequestsIfInterrupted"/>.</summary>
+    public bool IsInterrupted => _request?.Interruption is not null;
+
     /// <summary>The bytes of all answers so far, with their prefixes.</summary>
     public long AnswerBytes => _response?.Bytes ?? 0;
 
@@ -421,8 +431,14 @@ public class GrpcCall : IHttpRequestLifetimeFeature
 
     internal ValueTask EndAnswerAsync() => _response!.EndAsync();
 
-    internal GrpcStatus MethodStatus =>
-        StatusOf(_http.Features.Find<IServerCallContextFeature>()!.ServerCallContext.Status);
+    internal GrpcStatus MethodStatus
+    {
+        get
+        {
+            var status = StatusOf(_http.Features.Find<IServerCallContextFeature>()!.ServerCallContext.Status);
+            return status.IsOK && _request!.Interruption is { } cause ? StatusOf(cause) : status;
+        }
+    }
 
     internal void ReleaseRequest() => _request?.Release();
 

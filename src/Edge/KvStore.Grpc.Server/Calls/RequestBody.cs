@@ -33,6 +33,9 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
     /// <summary>The message that was read last, without its prefix; empty once its memory is given back.</summary>
     public ReadOnlyMemory<byte> Message { get; private set; }
 
+    /// <summary>The exception that <see cref="GrpcCall.EndsRequestsIfInterrupted"/> has kept back, or null.</summary>
+    public Exception? Interruption { get; private set; }
+
     /// <summary>Whether another whole message is here, which is neither compressed nor too large.</summary>
     public bool HasNext
     {
@@ -109,13 +112,21 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
             }
             else
             {
-                if (_holdsBuffer)
-                    GiveBack();
-                if (!_body.TryRead(out var result))
-                    result = await _body
-                        .ReadAsync(cancellationToken.CanBeCanceled ? cancellationToken : call.CancellationToken)
-                        .ConfigureAwait(false);
-                Hold(result);
+                try
+                {
+                    if (_holdsBuffer)
+                        GiveBack();
+                    if (!_body.TryRead(out var result))
+                        result = await _body
+                            .ReadAsync(cancellationToken.CanBeCanceled ? cancellationToken : call.CancellationToken)
+                            .ConfigureAwait(false);
+                    Hold(result);
+                }
+                catch (Exception failure) when (call.EndsRequestsIfInterrupted && IsEndOfCall(failure))
+                {
+                    Interruption = failure;
+                    return new ReadResult(default, isCanceled: false, isCompleted: true);
+                }
             }
 
             if (TryTake(out var message))
@@ -124,6 +135,11 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
 
         return End();
     }
+
+    // A handler may cancel a read for a reason of its own, and then expects the exception.
+    private bool IsEndOfCall(Exception failure) =>
+        failure is IOException
+        || (failure is OperationCanceledException && call.CancellationToken.IsCancellationRequested);
 
     // Keeps a read's buffer until the pipe is advanced, unless the read is empty and final: Go's client resets a stream
     // right after ending it, and advancing the pipe would then throw.
