@@ -39,7 +39,7 @@ internal sealed class ModelledLog(int members, long floorBytes = WriteWindow.Flo
 
     private long SyncingBytes => _syncing.Sum(id => _calls[id].Client.Cost);
 
-    private LogProgress Progress => new(_now, StoreBytesPerSecondMax);
+    private PacedMoment Progress => new(_now, StoreBytesPerSecondMax);
 
     public ModelledClient Add(ModelledClient client)
     {

@@ -67,7 +67,7 @@ public sealed class WriteQueueTests
     [Fact]
     public void LostWrite_LosesItsRoom_WhenAProbeIsApplied()
     {
-        var later = new LogProgress(default(Instant) + TimeSpan.FromMilliseconds(500));
+        var later = new PacedMoment(default(Instant) + TimeSpan.FromMilliseconds(500));
 
         var probe = _queue.TakeNext(later, out var isLate).Proposal;
         isLate.Should().BeFalse("a log that stands still is no overload");

@@ -19,7 +19,7 @@ internal sealed class QueuedWrites(NodeRun run, NodeMember member, int waitingMa
         timeout
     );
 
-    private LogProgress Progress => new(member.Process!.Now);
+    private PacedMoment Progress => new(member.Process!.Now);
 
     public void Propose(string client, Proposal proposal)
     {

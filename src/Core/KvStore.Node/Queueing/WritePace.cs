@@ -3,7 +3,7 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// A token bucket that holds a member's admissions to <see cref="LogProgress.BytesPerSecondMax"/>. It counts time, not
+/// A token bucket that holds a member's admissions to <see cref="PacedMoment.BytesPerSecondMax"/>. It counts time, not
 /// bytes, because that limit changes. Not thread-safe.
 /// </summary>
 internal sealed class WritePace
@@ -19,17 +19,17 @@ internal sealed class WritePace
     /// <summary>How long the next write must still wait, or null if it is due.</summary>
     public TimeSpan? DelayAt(Instant now) => _nextAt > now ? _nextAt - now : null;
 
-    public void OnAdmitted(long cost, LogProgress log)
+    public void OnAdmitted(long cost, PacedMoment moment)
     {
-        if (log.BytesPerSecondMax is not { } rate)
+        if (moment.BytesPerSecondMax is not { } rate)
         {
             _nextAt = null;
             return;
         }
 
-        var unused = (log.Now - _nextAt) ?? _creditMax;
+        var unused = (moment.Now - _nextAt) ?? _creditMax;
         var credit = unused < _creditMax ? unused : _creditMax;
         var delay = TimeSpan.FromSeconds((double)cost / rate) - credit;
-        _nextAt = log.Now + (delay < _delayMax ? delay : _delayMax);
+        _nextAt = moment.Now + (delay < _delayMax ? delay : _delayMax);
     }
 }

@@ -38,11 +38,11 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax, TimeSpan
     public long WindowBytesAt(Instant now) => window.BytesAt(now, WaitAt(now));
 
     /// <summary>Admits a write without a wait. False if the caller must <see cref="Add"/> it.</summary>
-    public bool TryAdmit(RequestId id, long cost, LogProgress log)
+    public bool TryAdmit(RequestId id, long cost, PacedMoment moment)
     {
-        if (_queue.Count > 0 || _passing.Count > 0 || !HasRoom(log.Now))
+        if (_queue.Count > 0 || _passing.Count > 0 || !HasRoom(moment.Now))
             return false;
-        Admit(new Admitted(id, cost, log.Now, IsInReserve: false), log);
+        Admit(new Admitted(id, cost, moment.Now, IsInReserve: false), moment);
         return true;
     }
 
@@ -84,21 +84,21 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax, TimeSpan
     public TimeSpan? PaceDelayAt(Instant now) => _queue.Count > 0 ? _pace.DelayAt(now) : null;
 
     /// <summary>Removes the next write from the queue, and admits it unless it is late.</summary>
-    public QueuedWrite TakeNext(LogProgress log, out bool isLate)
+    public QueuedWrite TakeNext(PacedMoment moment, out bool isLate)
     {
-        Check.That(HasNext(log.Now), "a write waits, and the window has room");
+        Check.That(HasNext(moment.Now), "a write waits, and the window has room");
         if (_passing.TryDequeue(out var small))
         {
             isLate = false;
-            Admit(new Admitted(small.Proposal.Id, small.Cost, log.Now, IsInReserve: true), log);
+            Admit(new Admitted(small.Proposal.Id, small.Cost, moment.Now, IsInReserve: true), moment);
             return small;
         }
 
-        var write = _queue.Take(log.Now, out isLate);
+        var write = _queue.Take(moment.Now, out isLate);
         Withdraw(write.Proposal.Id);
         isLate &= HasMovedSince(write.Since);
         if (!isLate)
-            Admit(new Admitted(write.Proposal.Id, write.Cost, log.Now, IsInReserve: false), log);
+            Admit(new Admitted(write.Proposal.Id, write.Cost, moment.Now, IsInReserve: false), moment);
         return write;
     }
 
@@ -152,12 +152,12 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax, TimeSpan
         return now - _silentSince >= WriteWindow.ProbeDelay(_lastCost, now - _inOrder.First!.Value.At);
     }
 
-    private void Admit(Admitted write, LogProgress log)
+    private void Admit(Admitted write, PacedMoment moment)
     {
         _admittedBytes += write.Cost;
         _admitted.Add(write.Id, _inOrder.AddLast(write));
-        _pace.OnAdmitted(write.Cost, log);
-        _silentSince = log.Now;
+        _pace.OnAdmitted(write.Cost, moment);
+        _silentSince = moment.Now;
         if (!write.IsInReserve)
             _lastCost = write.Cost;
     }
@@ -178,7 +178,7 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax, TimeSpan
 }
 
 /// <summary>A moment, with the member's <see cref="AppliedStatus.BytesPerSecondMax"/>.</summary>
-public readonly record struct LogProgress(Instant Now, long? BytesPerSecondMax = null);
+public readonly record struct PacedMoment(Instant Now, long? BytesPerSecondMax = null);
 
 public sealed class QueuedWrite : QueuedCall
 {

@@ -32,7 +32,7 @@ internal sealed class WriteAdmission(IKvNode node, PendingCalls calls, ApiOption
         }
     }
 
-    private LogProgress Progress => new(options.Now, node.Applied.BytesPerSecondMax);
+    private PacedMoment Moment => new(options.Now, node.Applied.BytesPerSecondMax);
 
     /// <summary>The proposal must already be in <see cref="PendingCalls"/>, which gets any refusal.</summary>
     /// <returns>True if the command waits for its turn.</returns>
@@ -47,7 +47,7 @@ internal sealed class WriteAdmission(IKvNode node, PendingCalls calls, ApiOption
         var cost = WriteWindow.CostOf(proposal.Command.Length);
         bool isAdmitted;
         lock (_lock)
-            isAdmitted = !_isReleasing && _queue.TryAdmit(proposal.Id, cost, Progress);
+            isAdmitted = !_isReleasing && _queue.TryAdmit(proposal.Id, cost, Moment);
         if (isAdmitted)
             _proposals.Propose(proposal);
         else
@@ -208,10 +208,10 @@ internal sealed class WriteAdmission(IKvNode node, PendingCalls calls, ApiOption
         var turns = new List<Turn>();
         lock (_lock)
         {
-            var progress = Progress;
-            while (_queue.HasNext(progress.Now))
+            var moment = Moment;
+            while (_queue.HasNext(moment.Now))
             {
-                var write = _queue.TakeNext(progress, out var isLate);
+                var write = _queue.TakeNext(moment, out var isLate);
                 turns.Add(new Turn(write.Proposal, isLate, _queue.HasMovedSince(write.Since)));
             }
         }
