@@ -5,7 +5,7 @@ using Serilog.Core;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Tests `--audit-log stdout`.</summary>
+/// <summary>Tests `--audit-log` with standard output and with pipes.</summary>
 [Trait("Tier", "e2e")]
 public sealed class AuditOutputTests
 {
@@ -23,6 +23,26 @@ public sealed class AuditOutputTests
 
         var lines = member.Process.Output.TrimEnd('\n').Split('\n').Select(line => JsonNode.Parse(line)!);
         lines.Select(line => (string?)(line["event"] ?? line["key"])).Should().Equal("start", "k", "stop");
+    }
+
+    // In the second row, the trail and the member's log share one position in a regular file.
+    [Theory]
+    [InlineData("mkfifo trail; cat trail > out & exec \"$@\" --audit-log trail")]
+    [InlineData("exec \"$@\" --audit-log /dev/fd/1 > out 2>&1")]
+    public async Task Member_WritesItsWholeTrail_ToAPipeOrADescriptor(string script)
+    {
+        using var folder = new TestFolder();
+        using var member = ServerProcess
+            .OneMember("bash", folder.Combine("data"))
+            .Behind("-c", $"cd \"$0\"; {script}", folder.Path, Checkout.Server);
+        member.Start();
+        await Until.TrueAsync(member.IsHealthyAsync, details: () => member.Process.Errors);
+
+        await member.TerminateAsync();
+
+        var lines = await File.ReadAllLinesAsync(folder.Combine("out"));
+        var events = lines.Select(static line => (string?)JsonNode.Parse(line)!["event"]).OfType<string>();
+        events.Should().Equal("start", "stop");
     }
 
     [Theory]

@@ -1,4 +1,5 @@
 using KvStore.Api;
+using KvStore.Platform.Linux;
 using Serilog;
 
 namespace KvStore.Server;
@@ -24,8 +25,8 @@ internal sealed class AuditLog : IDisposable
         options = options with { QueueBytesMax = memory.BufferBytes(options.QueueBytesMax, share: 8) };
         _queue = new AuditQueue(
             options,
-            settings.IsStandardOutput
-                ? AuditOutput.Open(logger)
+            settings.IsStandardOutput || OutputFiles.IsStream(settings.File)
+                ? AuditOutput.Open(settings, logger)
                 : new AuditFile(settings.File, settings.Rotation, options.Time, logger)
         );
         _logger = logger;

@@ -5,10 +5,10 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// Writes the audit trail to standard output, for containers. Written bytes cannot be undone, so a retried append
+/// Writes the audit trail to standard output, a pipe or a device. Written bytes cannot be undone, so a retried append
 /// resumes where the failed one ended. The reader stores and rotates the lines.
 /// </summary>
-/// <param name="write">As <see cref="StandardOutput.Write"/>.</param>
+/// <param name="write">As <see cref="RawOutput.Write"/>.</param>
 /// <param name="logger">The member's log.</param>
 internal sealed class AuditOutput(Func<ReadOnlySpan<byte>, int> write, ILogger logger) : IAuditFile
 {
@@ -18,11 +18,19 @@ internal sealed class AuditOutput(Func<ReadOnlySpan<byte>, int> write, ILogger l
     private int _written;
     private bool _fails;
 
-    /// <exception cref="StartException">The process has no standard output.</exception>
-    public static AuditOutput Open(ILogger logger) =>
-        StandardOutput.IsGiven
-            ? new AuditOutput(StandardOutput.Write, logger)
-            : throw new StartException("--audit-log: standard output is closed; redirect it, or name a file");
+    private string Name { get; init; } = LogOutput.StandardOutput;
+
+    /// <summary>Waits for the reader of a named pipe.</summary>
+    /// <exception cref="StartException">The output is closed, or cannot be opened.</exception>
+    public static AuditOutput Open(AuditSettings settings, ILogger logger)
+    {
+        var name = settings.IsStandardOutput ? LogOutput.StandardOutput : settings.File;
+        var inherited = settings.IsStandardOutput ? RawOutput.StandardOutput : OutputFiles.DescriptorOf(name);
+        var output = new RawOutput(inherited ?? OpenForGood(name));
+        if (inherited is not null && !output.IsGiven)
+            throw new StartException($"--audit-log: {Describe(name)} is closed; redirect it, or name a file");
+        return new AuditOutput(output.Write, logger) { Name = name };
+    }
 
     public void Append(ReadOnlySpan<byte> lines)
     {
@@ -41,7 +49,7 @@ internal sealed class AuditOutput(Func<ReadOnlySpan<byte>, int> write, ILogger l
             if (!_fails)
                 logger.Fail(
                     null,
-                    "cannot write the audit log; check the reader of standard output",
+                    $"cannot write the audit log; check the reader of {Describe(Name)}",
                     ("error", failure.Message)
                 );
             _fails = true;
@@ -49,10 +57,28 @@ internal sealed class AuditOutput(Func<ReadOnlySpan<byte>, int> write, ILogger l
         }
 
         if (_fails)
-            logger.Info("writing the audit log again", ("path", LogOutput.StandardOutput));
+            logger.Info("writing the audit log again", ("path", Name));
         _written = 0;
         _fails = false;
     }
 
     public void Sync() { }
+
+    private static string Describe(string name) => name == LogOutput.StandardOutput ? "standard output" : name;
+
+    /// <summary>The descriptor stays open until the process ends, because a write may hang beyond the stop.</summary>
+    private static int OpenForGood(string path)
+    {
+        try
+        {
+            using var file = File.OpenHandle(path, FileMode.Open, FileAccess.Write, FileShare.ReadWrite);
+            var descriptor = (int)file.DangerousGetHandle();
+            file.SetHandleAsInvalid();
+            return descriptor;
+        }
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
+        {
+            throw new StartException($"--audit-log: cannot write {path}: {failure.Message.TrimEnd('.')}");
+        }
+    }
 }

@@ -3,27 +3,28 @@ using System.Runtime.InteropServices;
 namespace KvStore.Platform.Linux;
 
 /// <summary>
-/// Standard output for data that must not be lost silently. .NET's console ignores a broken pipe, and its file streams
+/// A descriptor for data that must not be lost silently. .NET's console ignores a broken pipe, and its file streams
 /// keep their own position, overwriting standard error if both share a file.
 /// </summary>
-public static class StandardOutput
+public sealed class RawOutput(int descriptor)
 {
-    private const int Descriptor = 1;
+    public const int StandardOutput = 1;
+
     private const int GetDescriptorFlags = 1;
 
     /// <summary>
-    /// False if the process was started with its standard output closed. The runtime may then reuse descriptor 1, but
+    /// False if the process was started with this descriptor closed. The runtime may then reuse its number, but
     /// with the close-on-exec flag.
     /// </summary>
-    public static bool IsGiven => Libc.Control(Descriptor, GetDescriptorFlags) == 0;
+    public bool IsGiven => Libc.Control(descriptor, GetDescriptorFlags) == 0;
 
     /// <summary>
     /// Writes some of the bytes, and returns their number. Zero if the output is non-blocking and full.
     /// </summary>
     /// <exception cref="IOException">Nothing was written.</exception>
-    public static int Write(ReadOnlySpan<byte> bytes)
+    public int Write(ReadOnlySpan<byte> bytes)
     {
-        var written = Libc.Write(Descriptor, in MemoryMarshal.GetReference(bytes), bytes.Length);
+        var written = Libc.Write(descriptor, in MemoryMarshal.GetReference(bytes), bytes.Length);
         if (written >= 0)
             return (int)written;
         var error = Marshal.GetLastPInvokeError();
