@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text;
 using System.Text.RegularExpressions;
 using Google.Protobuf;
+using KvStore.Platform.Linux;
 
 namespace KvStore.Ctl;
 
@@ -33,6 +34,9 @@ internal static class GoText
     /// </summary>
     /// <exception cref="CtlException">The text is not valid UTF-8.</exception>
     public static string ToUnicode(string text) => Decode(text, Quote(text));
+
+    /// <summary>As <see cref="ToUnicode"/>, for the path of a snapshot, an export or a report.</summary>
+    public static string ToFilePath(string text) => FileNames.ResolveParents(ToUnicode(text));
 
     /// <summary>
     /// As <see cref="ToUnicode"/>, but the error does not contain the text. For passwords and tokens.

@@ -121,6 +121,21 @@ public sealed class ArchiveRestoreTests(ArchivingMember member) : IClassFixture<
     }
 
     [Fact]
+    public async Task ToSnapshot_WritesToAPipe()
+    {
+        await Until.ArchivedAsync(member.Client);
+        var pipe = member.Folder.Combine("pipe");
+        var copy = member.Folder.Combine("piped.db");
+        await ChildProcess.RunAsync("mkfifo", [pipe]);
+        using var reader = ChildProcess.Start("cp", [pipe, copy]);
+
+        await member.SucceedAsync("archive", "restore", member.Url, "--to-snapshot", pipe);
+
+        await reader.WaitForExitAsync(Timeouts.Longer);
+        (await member.SucceedAsync("snapshot", "status", copy)).Should().NotBeEmpty();
+    }
+
+    [Fact]
     public async Task ToSnapshot_IsRestoredAndServedByEtcd()
     {
         await member.SucceedAsync("put", "snapshot", "value");

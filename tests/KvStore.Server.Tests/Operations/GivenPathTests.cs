@@ -47,6 +47,19 @@ public sealed class GivenPathTests : IDisposable
         result.Errors.Should().Contain("Input/output error");
     }
 
+    [Theory]
+    [InlineData("snapshot save", "get key --snapshot")]
+    [InlineData("export --output", "import --dry-run")]
+    public async Task ParentOfALinkedFolder_IsThatOfItsTarget(string writer, string reader)
+    {
+        await _machine.StartAsync();
+        await _machine.ShellAsync("kvctl put key value; mkdir -p real/inner; ln -s real/inner link; echo kept > got");
+
+        await _machine.ShellAsync($"kvctl {writer} link/../got; test -s real/got; kvctl {reader} link/../got");
+
+        (await _machine.ShellAsync("cat got")).Trim().Should().Be("kept");
+    }
+
     [Fact]
     public async Task Export_ToAMistypedDevice_IsRefused() =>
         (await _machine.AttemptAsync("kvctl export --output /dev/stdot")).Errors.Should().Contain("is no device");

@@ -109,7 +109,7 @@ internal static class SnapshotCommands
         using var limit = call.Limited(
             call.Line.IsGiven("--command-timeout") ? GlobalFlags.CommandTimeout(call.Line) : Timeout.InfiniteTimeSpan
         );
-        var target = GoText.ToUnicode(call.Arguments[0]);
+        var target = GoText.ToFilePath(call.Arguments[0]);
         var version = "";
         try
         {

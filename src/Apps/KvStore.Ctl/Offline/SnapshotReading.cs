@@ -26,7 +26,7 @@ internal static class SnapshotReading
     /// <summary>Opens a snapshot, and also gives `read` the file, which counts the bytes read.</summary>
     public static T With<T>(string path, string act, Func<SnapshotSource, ReadOnlyFile, T> read)
     {
-        var name = GoText.ToUnicode(path);
+        var name = GoText.ToFilePath(path);
         try
         {
             if (Directory.Exists(name))

@@ -26,6 +26,19 @@ internal static class NamedStream
         }
     }
 
+    /// <summary>Copies a file to the path, and returns its length.</summary>
+    public static Task<long> CopyAsync(string file, string path, CancellationToken stopping)
+    {
+        return WriteAsync(path, CopyToAsync, stopping);
+
+        async Task<long> CopyToAsync(Stream stream)
+        {
+            await using var source = File.OpenRead(file);
+            await source.CopyToAsync(stream, stopping);
+            return source.Length;
+        }
+    }
+
     /// <summary>Opens a path for which <see cref="OutputFiles.IsStream"/> is true.</summary>
     public static Stream Open(string path)
     {

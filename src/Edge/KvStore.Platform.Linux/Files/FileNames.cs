@@ -92,14 +92,27 @@ public static class FileNames
     /// <summary>The full path of the file that a path leads to. The file need not exist.</summary>
     public static string FollowLinks(string path)
     {
-        const int PathBytesMax = 4096; // PATH_MAX
         var file = new FileInfo(Path.GetFullPath(path));
         var target = file.LinkTarget is null ? file : file.ResolveLinkTarget(returnFinalTarget: true)!;
         // FullName removes ".." as text, which is wrong after a link to a directory. ToString keeps the dots.
-        var folder = new byte[PathBytesMax];
-        if (!OperatingSystem.IsLinux() || RealPath(Path.GetDirectoryName(target.ToString()) ?? "/", folder) == 0)
-            return target.FullName;
-        return Path.Join(Encoding.UTF8.GetString(folder, 0, Array.IndexOf(folder, (byte)0)), target.Name);
+        var folder = RealPathOf(Path.GetDirectoryName(target.ToString()) ?? "/");
+        return folder is null ? target.FullName : Path.Join(folder, target.Name);
+    }
+
+    /// <summary>
+    /// Returns a path by which .NET finds the file that the system would find. .NET removes "folder/.." as text, which
+    /// is wrong if that folder is a link. Any other path is returned as it is.
+    /// </summary>
+    public static string ResolveParents(string path)
+    {
+        const string Parent = "/../";
+        var last = path.LastIndexOf(Parent, StringComparison.Ordinal);
+        if (last < 0)
+            return path;
+        var folder = path[..(last + Parent.Length)];
+        var real = RealPathOf(folder);
+        var isMisread = real is not null && real != RealPathOf(Path.GetFullPath(folder));
+        return isMisread ? Path.Join(real, path[folder.Length..]) : path;
     }
 
     /// <summary>Whether this process may read and write a file, or create files in a directory.</summary>
@@ -128,6 +141,16 @@ public static class FileNames
             if (failed.Failure is not (StorageFailure.NotSupported or StorageFailure.PermissionDenied))
                 throw new IOException(failed.Message, failed);
         }
+    }
+
+    /// <summary>Null if the path does not exist, and on systems other than Linux.</summary>
+    private static string? RealPathOf(string path)
+    {
+        const int PathBytesMax = 4096; // PATH_MAX
+        var resolved = new byte[PathBytesMax];
+        if (!OperatingSystem.IsLinux() || RealPath(path, resolved) == 0)
+            return null;
+        return Encoding.UTF8.GetString(resolved, 0, Array.IndexOf(resolved, (byte)0));
     }
 
     [DllImport("libc", EntryPoint = "realpath")]

@@ -92,7 +92,9 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
         var given = flags.GetRequiredValue<string>("--to-snapshot");
         if (given.Length == 0)
             throw new CtlException(ExitCode.BadArguments, "--to-snapshot needs the name of a file");
-        var path = Path.GetFullPath(GoText.ToUnicode(given));
+        var path = Path.GetFullPath(GoText.ToFilePath(given));
+        if (OutputFiles.IsStream(path))
+            return path;
         if (Path.Exists(path))
             throw new CtlException(
                 ExitCode.Error,
@@ -196,12 +198,14 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
 
     /// <summary>
     /// Writes a snapshot file. The state is first built in a temporary store beside it, because a snapshot is written
-    /// in key order.
+    /// in key order. For a pipe or a device, that store is in the folder for temporary files.
     /// </summary>
     private string ToSnapshot(string path)
     {
         var files = new OsFileSystem();
-        var work = $"{path}{SnapshotDownload.Unfinished}-{Entropy.NextSeed():x16}";
+        var isStream = OutputFiles.IsStream(path);
+        var neighbour = isStream ? Path.Combine(Path.GetTempPath(), "kvctl") : path;
+        var work = $"{neighbour}{SnapshotDownload.Unfinished}-{Entropy.NextSeed():x16}";
         try
         {
             files.CreateDirectory(work);
@@ -226,8 +230,16 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
                 file.Sync();
             }
 
-            files.Rename(work + "/snapshot", path);
-            FileNames.Sync(path);
+            if (isStream)
+            {
+                NamedStream.CopyAsync(work + "/snapshot", path, call.Stopping).GetAwaiter().GetResult();
+            }
+            else
+            {
+                files.Rename(work + "/snapshot", path);
+                FileNames.Sync(path);
+            }
+
             return $"{Restored(revision)} to the snapshot {GoText.Of(path)}";
         }
         finally

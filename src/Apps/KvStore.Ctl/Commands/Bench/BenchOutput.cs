@@ -98,7 +98,8 @@ internal sealed class BenchOutput : IDisposable
         return null;
     }
 
-    private static string ReportOf(Invocation call) => GoText.ToUnicode(call.Line.GetRequiredValue<string>("--report"));
+    private static string ReportOf(Invocation call) =>
+        GoText.ToFilePath(call.Line.GetRequiredValue<string>("--report"));
 }
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.SnakeCaseLower)]

@@ -56,7 +56,7 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
         var prefix = GoText.ToBytes(call.Arguments.FirstOrDefault(""));
         var summary =
             flags.IsGiven("--output") && flags.GetRequiredValue<string>("--output") is not "-" and var path
-                ? await ExportToFileAsync(call, prefix, GoText.ToUnicode(path))
+                ? await ExportToFileAsync(call, prefix, GoText.ToFilePath(path))
                 : await new ExportCommand(call, prefix, call.Output).ExportAsync();
         call.Errors.Write(summary);
     }
@@ -81,7 +81,7 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
             );
         if (Path.GetDirectoryName(target) is { } folder && !Directory.Exists(folder))
             throw new DirectoryNotFoundException($"the folder of --output does not exist: {folder}");
-        var snapshot = GoText.ToUnicode(call.Line.GetRequiredValue<string>("--snapshot"));
+        var snapshot = GoText.ToFilePath(call.Line.GetRequiredValue<string>("--snapshot"));
         if (snapshot.Length > 0 && FileNames.FollowLinks(snapshot) == target)
             throw new CtlException(ExitCode.BadArguments, "--output and --snapshot name the same file");
         var part = $"{target}{SnapshotDownload.Unfinished}-{Guid.NewGuid():N}";

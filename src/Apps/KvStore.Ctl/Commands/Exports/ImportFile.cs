@@ -73,7 +73,7 @@ internal sealed class ImportFile(Invocation call) : IDisposable
     {
         try
         {
-            return File.OpenRead(GoText.ToUnicode(path));
+            return File.OpenRead(GoText.ToFilePath(path));
         }
         catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
         {
