@@ -11,6 +11,9 @@ namespace KvStore.Client.Tests;
 [Trait("Tier", "e2e")]
 public sealed class SecurityTests
 {
+    /// <summary>On a busy machine, hashing a password at the usual cost can outlast a short-lived token.</summary>
+    private const string QuickHashes = "--bcrypt-cost=4";
+
     /// <summary>
     /// Simple tokens live in memory, so a restart invalidates them. A write and a running watch must get new tokens
     /// automatically, and forbidden calls must still be refused.
@@ -72,7 +75,7 @@ public sealed class SecurityTests
     public async Task Token_ThatHasEnded_IsRenewedForStreams()
     {
         using var folder = new TestFolder();
-        using var server = Members.Make(Members.Ours, folder.Combine("data"), "--auth-token-ttl", "3");
+        using var server = Members.Make(Members.Ours, folder.Combine("data"), "--auth-token-ttl=3", QuickHashes);
         server.Start();
         await server.UntilReadyAsync();
         using (var open = new KvClient(server.Endpoint))
@@ -138,7 +141,7 @@ public sealed class SecurityTests
     public async Task Token_ThatEndsOrIsOutdated_IsRenewed(string which)
     {
         using var folder = new TestFolder();
-        using var server = Members.Make(which, folder.Combine("data"), "--auth-token-ttl", "4");
+        using var server = Members.Make(which, folder.Combine("data"), "--auth-token-ttl=4", QuickHashes);
         server.Start();
         await server.UntilReadyAsync();
         using var root = new KvClient(

@@ -6,7 +6,9 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>Tests kvctl with little memory, as in a small container.</summary>
+/// <remarks>Sorting 100 MB in a small heap takes more CPU time than one of many parallel tests may get.</remarks>
 [Trait("Tier", "e2e")]
+[Trait("Machine", "quiet")]
 public sealed class ScarceMemoryTests(OneMember member) : IClassFixture<OneMember>
 {
     /// <summary>In a container of 128 MiB, .NET limits the heap to 96 MiB. The variable is hexadecimal.</summary>
