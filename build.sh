@@ -254,21 +254,19 @@ kubernetes_table() {
 
 bench() {
   local project=tools/KvStore.Benchmarks
-  case "${1:-}" in inner | index | syncs) build "$project"; exec "$BENCHMARKS" "$@" ;; esac
   need_etcd
   case " $* " in " disk "* | *" --volume"*) need_volume_tools ;; esac
   local fetching
   fetch_peers
   fresh_server "$project"
   wait "$fetching" || exit 1
-  case "${1:-compare}" in compare | --*) need_kubernetes ;; esac
-  [ "${1:-}" != archive ] || { build src/Apps/KvStore.Ctl; fast_ctl; }
+  case "${1:-compare}" in compare | --*) need_kubernetes; need_volume_tools ;; esac
   export KVSTORE_ETCD_DIR="$CACHE/etcd/usr/bin" KVSTORE_H2LOAD_DIR="$CACHE/h2load"
   exec "$BENCHMARKS" --server "$CACHE/publish/kvstore" "$@"
 }
 
 case "${1:-help}" in
-  help | -h | --help) show_help "${2:-}"; exit ;;
+  help | -h | --help) [ "${2:-}" != help ] || shift; show_help "${2:-}"; exit ;;
 esac
 # `run` passes all its arguments to the server, which has a help of its own.
 if [ "$1" != run ] && [[ " $* " = *" --help "* || " $* " = *" -h "* ]]; then show_help "$1"; exit; fi

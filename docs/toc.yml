@@ -63,8 +63,6 @@
   - {name: Differences from etcd, href: reference/compatibility.md}
   - {name: Benchmarks, href: reference/benchmarks.md}
   - {name: Kubernetes' load and overload, href: reference/benchmarks-load.md}
-  - {name: The slowest calls, href: reference/benchmarks-tails.md}
-  - {name: What the archive costs, href: reference/benchmarks-archive.md}
   - {name: Configuration, href: reference/configuration.md}
   - {name: Log lines, href: reference/logs.md}
   - {name: Stalls and stops, href: reference/failures.md}

@@ -59,15 +59,6 @@ public sealed partial class SleepTests
             1,
             "the length of a step is the input of the run"
         ),
-        ["tools/KvStore.Benchmarks/Syncs/SyncsRun.cs"] = (1, "how long the disk is observed is the input of the run"),
-        ["tools/KvStore.Benchmarks/Rows/LargeRows.cs"] = (
-            1,
-            "a load with a rate makes up for the calls that were held up, and is measured meanwhile"
-        ),
-        ["tools/KvStore.Benchmarks/Rows/LargeStoreRows.cs"] = (
-            1,
-            "a disk that was just written gigabytes needs time, and shows nothing to wait for"
-        ),
     };
 
     [Fact]

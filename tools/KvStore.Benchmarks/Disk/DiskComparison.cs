@@ -38,7 +38,9 @@ internal sealed class DiskComparison(DiskOptions options, VolumeModel volume)
                 }
                 catch (Exception failed) when (TrialFailure.Is(failed))
                 {
-                    Console.WriteLine($"- broke off: {failed.Message}");
+                    Console.WriteLine(
+                        $"- {Lineup.NameOf(side)} lost this round: {TrialFailure.LogAndDescribe(failed)}"
+                    );
                 }
             }
         }

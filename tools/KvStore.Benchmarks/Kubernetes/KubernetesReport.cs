@@ -13,7 +13,7 @@ internal static class KubernetesReport
     public const string Notes =
         "A probe syncs a file of its own. It awaits a quiet disk before the members start, and never while they run.\n"
         + "A stall is told with its second of the measured time, and with the disk's traffic since a second before it.\n"
-        + "A server's own traffic stalls the probe, too, so no stall excuses a failure. `bench syncs` shows the stalls without a server.\n"
+        + "A server's own traffic stalls the probe, too, so no stall excuses a failure.\n"
         + "The resident set counts etcd's database, which is a mapped file whose pages the system can take back.\n"
         + "The data directory depends on how the values compress: these shrink to a quarter, and only KvStore compresses.";
 

@@ -77,7 +77,7 @@ internal sealed record KubernetesTrial(
         {
             // The fill was refused, or a member has ended and has no figures in /proc.
             cancellationToken.ThrowIfCancellationRequested();
-            return new(side, nodes, Result: null, Costs: null, [$"broke off: {failed.Message}"])
+            return new(side, nodes, Result: null, Costs: null, [$"broke off: {TrialFailure.LogAndDescribe(failed)}"])
             {
                 UntilQuiet = untilQuiet,
             };

@@ -14,19 +14,25 @@ internal sealed class BatchPutWorkload(KeySpace keys, CallOptions options) : IWo
     /// <summary>Maximum number of puts in a transaction. Servers allow 128 operations by default.</summary>
     public const int PutsMax = 100;
 
+    private long _next = -1;
+
     /// <summary>
     /// Size of the values in a transaction. Servers allow 1.5 MiB by default, but such a large transaction would delay
     /// others.
     /// </summary>
-    private const int BatchBytes = 256 * 1024;
+    public int BatchBytes { get; init; } = 256 * 1024;
 
-    private readonly int _puts = Math.Clamp(BatchBytes / Math.Max(1, keys.ValueBytes), 1, PutsMax);
-    private long _next = -1;
+    /// <summary>
+    /// The numbers of all keys, in the order in which they are written; null for the keys' own order.
+    /// </summary>
+    public int[]? Order { get; init; }
 
     public string Name => "batches of puts";
 
     /// <summary>The number of calls that write every key once.</summary>
-    public long Calls => (keys.Count + _puts - 1) / _puts;
+    public long Calls => (keys.Count + Puts - 1) / Puts;
+
+    private int Puts => Math.Clamp(BatchBytes / Math.Max(1, keys.ValueBytes), 1, PutsMax);
 
     public ILoadClient ClientOf(int number, LoadPlan plan, Prng random) =>
         new UnaryClient(plan.ChannelOf(number), options, () =>
@@ -36,12 +42,12 @@ internal sealed class BatchPutWorkload(KeySpace keys, CallOptions options) : IWo
     internal byte[] Batch(long number, Prng random)
     {
         var request = new TxnRequest();
-        var end = Math.Min(keys.Count, (number + 1) * _puts);
-        for (var key = number * _puts; key < end; key++)
+        var end = Math.Min(keys.Count, (number + 1) * Puts);
+        for (var key = number * Puts; key < end; key++)
             request.Success.Add(
                 new RequestOp
                 {
-                    RequestPut = new PutRequest { Key = keys.Key(key), Value = keys.Value(random) },
+                    RequestPut = new PutRequest { Key = keys.Key(Order?[key] ?? key), Value = keys.Value(random) },
                 }
             );
         return request.ToByteArray();

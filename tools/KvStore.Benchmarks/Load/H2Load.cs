@@ -17,8 +17,8 @@ internal static partial class H2Load
     private static string Folder =>
         Environment.GetEnvironmentVariable("KVSTORE_H2LOAD_DIR") ?? Path.Combine(Checkout.Root, ".cache/h2load");
 
-    /// <summary>The unpacked program, or the machine's own; null where there is neither.</summary>
-    public static string? Program()
+    /// <summary>The unpacked program, or the machine's own.</summary>
+    private static string Program()
     {
         foreach (var path in new[] { Path.Combine(Folder, "usr/bin/h2load"), "/usr/bin/h2load" })
         {
@@ -26,34 +26,22 @@ internal static partial class H2Load
                 return path;
         }
 
-        return null;
+        throw new ArgumentException("this comparison needs h2load; install nghttp2-client");
     }
 
     /// <summary>The rate of one request, sent over and over to the first member, 500 at once.</summary>
     public static Task<Measurement> RateAsync(RowRun run, string path, IMessage request) =>
-        RunAsync(run, path, request, Many, timesFile: null);
+        RunAsync(run, path, request, Many);
 
-    /// <summary>The same one after the other, with the percentiles of what each took.</summary>
-    public static async Task<Measurement> LoneAsync(RowRun run, string path, IMessage request)
-    {
-        var timesFile = Path.Combine(run.Cluster.Folder, "times");
-        var found = await RunAsync(run, path, request, Lone, timesFile);
-        // A line for each request: when it began, its status, and the microseconds it took.
-        var times = (await File.ReadAllLinesAsync(timesFile))
-            .Select(line => long.Parse(line.Split('\t')[2], CultureInfo.InvariantCulture))
-            .Order()
-            .ToList();
-        File.Delete(timesFile);
-        double At(double percent) => times[Math.Min(times.Count - 1, (int)(times.Count * percent / 100))];
-        return found with { MedianMicros = At(50), P99Micros = At(99), P999Micros = At(99.9) };
-    }
+    /// <summary>The rate of the same request, one after the other.</summary>
+    public static Task<Measurement> LoneAsync(RowRun run, string path, IMessage request) =>
+        RunAsync(run, path, request, Lone);
 
     private static async Task<Measurement> RunAsync(
         RowRun run,
         string path,
         IMessage request,
-        (int Connections, int Streams) load,
-        string? timesFile
+        (int Connections, int Streams) load
     )
     {
         var bodyFile = Path.Combine(run.Cluster.Folder, "body");
@@ -61,15 +49,15 @@ internal static partial class H2Load
         var url = $"http://{run.Cluster.Endpoints[0]}{path}";
         // A refused gRPC call is a success of HTTP, all that h2load knows of.
         var refused = await run.Cluster.RefusalsAsync();
-        await OnceAsync(url, bodyFile, run.Options.WarmUp, load, timesFile: null);
+        await OnceAsync(url, bodyFile, BenchmarkOptions.WarmUp, load);
         var cpu = new CpuMeter(run.Cluster);
         cpu.Note(begins: true);
-        var output = await OnceAsync(url, bodyFile, run.Options.Duration, load, timesFile);
+        var output = await OnceAsync(url, bodyFile, run.Duration, load);
         cpu.Note(begins: false);
         var done = Number(Succeeded(), output);
         return new Measurement
         {
-            Figure = done / (double)Seconds(run.Options.Duration),
+            Figure = done / (double)Seconds(run.Duration),
             CpuMicros = cpu.MicrosFor(done),
             Failures = Number(Failed(), output) + await run.Cluster.RefusalsAsync() - refused,
         }.WithPeaksOf(run.Cluster);
@@ -88,8 +76,7 @@ internal static partial class H2Load
         string url,
         string bodyFile,
         TimeSpan duration,
-        (int Connections, int Streams) load,
-        string? timesFile
+        (int Connections, int Streams) load
     )
     {
         var environment = new Dictionary<string, string>
@@ -97,7 +84,7 @@ internal static partial class H2Load
             ["LD_LIBRARY_PATH"] = Path.Combine(Folder, "usr/lib/x86_64-linux-gnu"),
         };
         var result = await ChildProcess.RunAsync(
-            Program()!,
+            Program(),
             [
                 "-D",
                 Seconds(duration).ToString(CultureInfo.InvariantCulture),
@@ -115,7 +102,6 @@ internal static partial class H2Load
                 "te: trailers",
                 "-H",
                 "grpc-timeout: 30S",
-                .. timesFile is null ? Array.Empty<string>() : [$"--log-file={timesFile}"],
                 url,
             ],
             environment: environment

@@ -1,5 +1,4 @@
 using Google.Protobuf;
-using KvStore.Grpc.Client;
 using KvStore.Load;
 using KvStore.Primitives;
 using KvStore.Protocol.Etcd;
@@ -7,52 +6,30 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Benchmarks;
 
 /// <summary>
-/// Reads all keys of a key space page by page, as clients without RangeStream do. One call reads all pages, at one
-/// revision. The first key of each page is calculated, so that answers need not be decoded.
+/// Reads one page of a key space in each call, from the first page to the last, and then begins again. As in
+/// kube-apiserver's lists, each range reaches to the end of the prefix, so the server counts the remaining keys. The
+/// first key of a page is calculated, so that answers need not be decoded.
 /// </summary>
-/// <param name="keys">The existing keys.</param>
-/// <param name="pageKeys">The number of keys in a page.</param>
-/// <param name="options">The options of the calls.</param>
-internal sealed class PagedWorkload(KeySpace keys, long pageKeys, CallOptions options) : IWorkload
+internal sealed class PagedWorkload(KeySpace keys, long pageKeys) : IWorkload
 {
     public string Name => "pages";
 
-    public ILoadClient ClientOf(int number, LoadPlan plan, Prng random) =>
-        new Client(plan.ChannelOf(number), keys, pageKeys, options);
+    public long Pages => (keys.Count + pageKeys - 1) / pageKeys;
 
-    private sealed class Client(GrpcChannel channel, KeySpace keys, long pageKeys, CallOptions options) : ILoadClient
+    public ILoadClient ClientOf(int number, LoadPlan plan, Prng random)
     {
-        public async ValueTask<long> CallAsync(CancellationToken cancellationToken)
-        {
-            var first = await channel.UnaryAsync(
-                RangeWorkload.Path,
-                new RangeRequest { Key = keys.Key(0), KeysOnly = true },
-                RangeResponse.Parser,
-                options,
-                cancellationToken
-            );
-            long bytes = 0;
-            for (long begin = 0; begin < keys.Count; begin += pageKeys)
-            {
-                var page = new RangeRequest
-                {
-                    Key = keys.Key(begin),
-                    RangeEnd = keys.End,
-                    Limit = pageKeys,
-                    Revision = first.Header.Revision,
-                };
-                bytes += await channel.UnaryAsync(
-                    RangeWorkload.Path,
-                    page.ToByteArray(),
-                    static answer => answer.Length,
-                    options,
-                    cancellationToken
-                );
-            }
-
-            return bytes;
-        }
-
-        public void Dispose() { }
+        // Clients begin far apart, so that none reads the page that another has just brought into a cache.
+        var next = number * Pages / plan.Clients;
+        return new UnaryClient(plan.ChannelOf(number), ClusterLoad.Options, () =>
+            (RangeWorkload.Path, Request(next++ % Pages))
+        );
     }
+
+    private byte[] Request(long page) =>
+        new RangeRequest
+        {
+            Key = keys.Key(page * pageKeys),
+            RangeEnd = keys.End,
+            Limit = pageKeys,
+        }.ToByteArray();
 }

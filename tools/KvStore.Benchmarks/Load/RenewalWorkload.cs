@@ -7,86 +7,52 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Benchmarks;
 
 /// <summary>
-/// Renews leases as etcd's Go client does. Its KeepAliveOnce, which etcd's load generator calls, opens a stream for
-/// each renewal. Its KeepAlive sends all renewals that are due on one stream, and then reads the answers. Each client
-/// has its own leases.
+/// Renews a lease for each client, with a new stream for each renewal. So does KeepAliveOnce of etcd's Go client, which
+/// etcd's load generator calls.
 /// </summary>
-/// <param name="leasesOfClient">How many renewals one call sends.</param>
-/// <param name="keepsStream">False: each call has a new stream.</param>
-internal sealed class RenewalWorkload(int leasesOfClient, bool keepsStream) : IWorkload
+internal sealed class RenewalWorkload : IWorkload
 {
     private const string Service = "/etcdserverpb.Lease/";
 
-    private LeaseKeepAliveRequest[] _renewals = [];
+    private LeaseGrantResponse[] _leases = [];
 
     public string Name => "renewals";
 
     public async Task PrepareAsync(LoadPlan plan, CancellationToken cancellationToken)
     {
         var grant = new LeaseGrantRequest { TTL = 3600 };
-        var granted = await Task.WhenAll(
-            Enumerable
-                .Range(0, plan.Clients * leasesOfClient)
-                .Select(number =>
-                    plan.ChannelOf(number)
-                        .UnaryAsync(
-                            Service + "LeaseGrant",
-                            grant,
-                            LeaseGrantResponse.Parser,
-                            ClusterLoad.Options,
-                            cancellationToken
-                        )
-                )
-        );
-        _renewals = [.. granted.Select(static lease => new LeaseKeepAliveRequest { ID = lease.ID })];
+        Task<LeaseGrantResponse> GrantAsync(GrpcChannel channel) =>
+            channel.UnaryAsync(
+                Service + "LeaseGrant",
+                grant,
+                LeaseGrantResponse.Parser,
+                ClusterLoad.Options,
+                cancellationToken
+            );
+
+        _leases = await Task.WhenAll(Enumerable.Range(0, plan.Clients).Select(plan.ChannelOf).Select(GrantAsync));
     }
 
     public ILoadClient ClientOf(int number, LoadPlan plan, Prng random) =>
-        new Client(
-            plan.ChannelOf(number),
-            _renewals[(number * leasesOfClient)..((number + 1) * leasesOfClient)],
-            keepsStream
-        );
+        new Client(plan.ChannelOf(number), new LeaseKeepAliveRequest { ID = _leases[number].ID });
 
-    private sealed class Client(GrpcChannel channel, LeaseKeepAliveRequest[] renewals, bool keepsStream) : ILoadClient
+    private sealed class Client(GrpcChannel channel, LeaseKeepAliveRequest renewal) : ILoadClient
     {
-        private DuplexCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse>? _stream;
-
         public async ValueTask<long> CallAsync(CancellationToken cancellationToken)
         {
-            _stream ??= channel.Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(
+            using var stream = channel.Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(
                 Service + "LeaseKeepAlive",
                 LeaseKeepAliveResponse.Parser,
                 ClusterLoad.Options,
                 cancellationToken
             );
-            foreach (var renewal in renewals)
-                await _stream.WriteAsync(renewal, CancellationToken.None);
-            foreach (var renewal in renewals)
-            {
-                if (
-                    !await _stream.MoveNextAsync(CancellationToken.None)
-                    || _stream.Current is not { TTL: > 0 } answer
-                    || answer.ID != renewal.ID
-                )
-                {
-                    throw new GrpcException(StatusCode.NotFound, "the lease was not renewed");
-                }
-            }
-
-            if (!keepsStream)
-            {
-                await _stream.CompleteAsync();
-                Dispose();
-            }
-
+            await stream.WriteAsync(renewal, CancellationToken.None);
+            if (!await stream.MoveNextAsync(CancellationToken.None) || stream.Current.TTL <= 0)
+                throw new GrpcException(StatusCode.NotFound, "the lease was not renewed");
+            await stream.CompleteAsync();
             return 0;
         }
 
-        public void Dispose()
-        {
-            _stream?.Dispose();
-            _stream = null;
-        }
+        public void Dispose() { }
     }
 }

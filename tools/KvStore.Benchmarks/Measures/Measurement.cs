@@ -6,11 +6,7 @@ internal sealed record Measurement
     /// <summary>In the row's unit.</summary>
     public required double Figure { get; init; }
 
-    public double? MedianMicros { get; init; }
-
     public double? P99Micros { get; init; }
-
-    public double? P999Micros { get; init; }
 
     /// <summary>The servers' processor time, all members together, for one operation, in microseconds.</summary>
     public double? CpuMicros { get; init; }
@@ -22,9 +18,6 @@ internal sealed record Measurement
 
     /// <summary>The largest own memory of any member, in the same time as <see cref="PeakMegabytes"/>.</summary>
     public double? OwnMegabytes { get; init; }
-
-    /// <summary>By how much the resident set of any member grew at its largest, from where the row says.</summary>
-    public double? GrowthMegabytes { get; init; }
 
     public long Failures { get; init; }
 

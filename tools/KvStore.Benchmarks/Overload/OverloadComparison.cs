@@ -34,7 +34,9 @@ internal sealed class OverloadComparison(OverloadOptions options)
                 }
                 catch (Exception failed) when (TrialFailure.Is(failed))
                 {
-                    Console.WriteLine($"- broke off: {failed.Message}");
+                    Console.WriteLine(
+                        $"- {Lineup.NameOf(side)} lost this round: {TrialFailure.LogAndDescribe(failed)}"
+                    );
                 }
             }
         }

@@ -3,9 +3,6 @@ namespace KvStore.Benchmarks;
 /// <summary>For how long the servers of a group live.</summary>
 internal enum ClusterLifetime
 {
-    /// <summary>Every run has fresh servers.</summary>
-    Run,
-
     /// <summary>
     /// Each side's servers are started for a row and do all its rounds, in turn: warm after the first, as servers in
     /// use are.

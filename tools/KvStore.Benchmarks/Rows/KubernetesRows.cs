@@ -25,10 +25,7 @@ internal static class KubernetesRows
             ClusterLifetime.Round,
             [
                 new Row("kube-apiserver creates 10,000 config maps of 4 KiB, 50 clients", Unit.PerSecond, CreateAsync),
-                new Row("kube-apiserver lists them, in pages of 500", Unit.Milliseconds, ListAsync)
-                {
-                    Note = "CPU for a whole list",
-                },
+                new Row("kube-apiserver lists them, in pages of 500", Unit.Milliseconds, ListAsync),
             ]
         )
         {
@@ -62,7 +59,7 @@ internal static class KubernetesRows
         tally.End();
         cpu.Note(begins: false);
         var result = tally.Result("create");
-        return ClusterLoad.Of(result, result.PerSecond, cpu.MicrosFor(Objects), run);
+        return ClusterLoad.Of(result, cpu, run);
     }
 
     private static string ConfigMap(int number)

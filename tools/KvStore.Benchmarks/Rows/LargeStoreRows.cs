@@ -1,145 +1,106 @@
-using System.Globalization;
+using System.Diagnostics;
+using KvStore.Grpc;
+using KvStore.Grpc.Client;
 using KvStore.Load;
+using KvStore.Protocol.Etcd;
+using KvStore.Testing;
+using static System.FormattableString;
 
 namespace KvStore.Benchmarks;
 
-/// <summary>A store that takes long to write, with much more on disk than in memory.</summary>
+/// <summary>The operations whose time grows with the store.</summary>
 internal static class LargeStoreRows
 {
-    private static readonly DiskSize Wanted = new(
-        Gigabytes: 50,
-        EtcdGigabytes: 2,
-        MemoryBytes: 2L << 30,
-        Rest: TimeSpan.FromMinutes(2)
-    );
+    private const int ValueBytes = 8000;
 
-    /// <summary>As large as the objects of a control plane become.</summary>
-    private const int DiskValueBytes = 10 * 1024;
+    /// <summary>Two members, a log, and the copy that is sent, with etcd's half-filled pages.</summary>
+    private const int DiskFactor = 5;
 
-    /// <summary>Left free on the disk.</summary>
-    private const long DiskReservedBytes = 8L << 30;
+    private static readonly TimeSpan _catchUpLimit = TimeSpan.FromMinutes(30);
 
-    /// <summary>Bytes of disk for a byte of values: logs and tables that are being merged.</summary>
-    private const double DiskPerValue = 1.3;
-
-    /// <summary>Reads a second, and those who make them: far below what saturates either side.</summary>
-    private const double Reads = 500;
-
-    private const int Readers = 50;
-
-    /// <summary>Much more on disk than in memory.</summary>
-    public static RowGroup OnDisk(BenchmarkOptions options)
+    public static RowGroup All(int gigabytes)
     {
-        var gigabytes = options.DiskGigabytes
-            ?? Math.Min(
-                Wanted.Gigabytes,
-                Math.Max(1, Math.Floor((FreeBytes() - DiskReservedBytes) / DiskPerValue / 1e9))
-            );
-        var why = options.DiskGigabytes is null
-            ? string.Create(CultureInfo.InvariantCulture, $", since {FreeBytes() / 1e9:f0} GB of disk are free")
-            : "";
-        return OnDisk(
-            Wanted with
-            {
-                Gigabytes = gigabytes,
-                EtcdGigabytes = Math.Min(Wanted.EtcdGigabytes, gigabytes),
-            },
-            gigabytes < Wanted.Gigabytes ? why : null
-        );
-    }
-
-    private static RowGroup OnDisk(DiskSize size, string? whySmaller)
-    {
-        var scaled = whySmaller is null
-            ? ""
-            : string.Create(CultureInfo.InvariantCulture, $"; scaled down from {Wanted.Gigabytes} GB{whySmaller}");
-        return new RowGroup(
-            string.Create(
-                CultureInfo.InvariantCulture,
-                $"{size.Gigabytes:0.##} GB on disk with {size.MemoryBytes / (double)(1L << 30):0.##} GB of memory"
-            ),
-            Members: 1,
-            ClusterLifetime.Round,
-            [.. RowsOnDisk(size, scaled)]
-        )
+        var keys = new KeySpace
         {
-            Method = "One member without TLS. The same server does all rows.",
-            MemoryBytes = size.MemoryBytes,
-            PrepareAsync = _ =>
-                FreeBytes() >= (size.Gigabytes * DiskPerValue * 1e9) + DiskReservedBytes
-                    ? Task.CompletedTask
-                    : throw new InvalidOperationException(
-                        string.Create(
-                            CultureInfo.InvariantCulture,
-                            $"{FreeBytes() / 1e9:f0} GB of disk are free, too few for {size.Gigabytes:0.##} GB of values"
-                        )
+            Prefix = "large/",
+            Count = gigabytes * 1_000_000_000L / ValueBytes,
+            ValueBytes = ValueBytes,
+        };
+        var list = new PagedWorkload(keys, pageKeys: 10_000);
+        Row[] rows =
+        [
+            Row.Timed("start with an empty page cache", static cluster => cluster.RestartAsync(isCold: true)),
+            Row.Timed("first list, in pages of 10,000", cluster => cluster.CompleteAsync(list, clients: 1, list.Pages)),
+            Row.Timed("backup", BackUpAsync),
+            Row.Timed("replacement: an empty member catches up", cluster => ReplaceAsync(cluster, keys)),
+        ];
+        return new RowGroup(Invariant($"A store of {gigabytes} GB"), Members: 1, ClusterLifetime.Round, rows)
+        {
+            Method =
+                Invariant(
+                    $"These figures are from one round. One member without TLS holds {keys.Count:N0} keys of 8 kB, "
+                )
+                + "which were written in random order. A tenth of them were overwritten and compacted. The replacement joins this "
+                + "member as a learner, because three such members would compete for the machine's page cache. Its own memory is not measured. "
+                + "The size is that of the values, so etcd's file is larger, and both servers have a raised quota.",
+            HasOneRound = true,
+            PrepareAsync = cluster =>
+                new DriveInfo(cluster.Folder).AvailableFreeSpace >= DiskFactor * gigabytes * 1e9
+                    ? StoreAging.FillAsync(cluster, keys, overwrittenShare: 0.1)
+                    : throw new ArgumentException(
+                        $"the store needs {DiskFactor * gigabytes} GB of disk; set TMPDIR or --gigabytes"
                     ),
         };
     }
 
-    private static IEnumerable<Row> RowsOnDisk(DiskSize size, string scaled)
+    private static async Task<TimeSpan> BackUpAsync(MeasuredCluster cluster)
     {
-        double GigabytesOf(RowRun run) => run.Cluster.Program.IsEtcd ? size.EtcdGigabytes : size.Gigabytes;
-        KeySpace KeysOf(RowRun run) =>
-            new()
-            {
-                Prefix = "disk/",
-                Count = (long)(GigabytesOf(run) * 1e9 / DiskValueBytes),
-                ValueBytes = DiskValueBytes,
-            };
-        var etcdSize = string.Create(CultureInfo.InvariantCulture, $"etcd: {size.EtcdGigabytes:0.##} GB");
-        var allowed = Target.AtMost(Aspect.Peak, size.MemoryBytes >> 20);
-
-        async Task<Measurement> LoadAsync(RowRun run)
+        using var channel = new GrpcChannel(cluster.Urls[0]);
+        var clock = Stopwatch.StartNew();
+        using var stream = channel.OpenStream("/etcdserverpb.Maintenance/Snapshot", ClusterLoad.Options);
+        await stream.WriteAsync(ReadOnlyMemory<byte>.Empty);
+        await stream.CompleteAsync();
+        while (await stream.MoveNextAsync())
         {
-            var took = await run.Cluster.FillInBatchesAsync(KeysOf(run));
-            return new Measurement { Figure = GigabytesOf(run) * 1000 / took.TotalSeconds }.WithPeaksOf(run.Cluster);
+            // The bytes are dropped, because a backup belongs on another disk.
         }
 
-        Task<Measurement> DiskAsync(RowRun run) =>
-            Task.FromResult(new Measurement { Figure = run.Cluster.DiskBytes() / (GigabytesOf(run) * 1e9) });
-
-        async Task<Measurement> ReadAsync(RowRun run)
-        {
-            await Task.Delay(size.Rest);
-            RangeWorkload Workload() => new(KeysOf(run), ClusterLoad.Options, isSerializable: false);
-            return await ClusterLoad.LatencyAsync(run, _ => Workload(), 99, Readers, connections: 10, Reads);
-        }
-
-        yield return new Row("loading values of 10 KB", Unit.MegabytesPerSecond, LoadAsync)
-        {
-            Targets = [allowed],
-            Note = $"{etcdSize}; its resident set counts the pages of its file, which the system may take back{scaled}",
-        };
-        yield return new Row("bytes of files for a byte of values", Unit.Times, DiskAsync)
-        {
-            Note = "the values are random; KvStore needs less for values that compress, and etcd does not",
-        };
-        var start = LargeRows.Start("start until it answers, nothing cached by the system", isCold: true);
-        yield return start with
-        {
-            Targets = [allowed],
-            Note = etcdSize,
-        };
-        yield return new Row("range of one key after that: 99th percentile", Unit.Milliseconds, ReadAsync)
-        {
-            Targets = [Target.AtMost(Aspect.Figure, 10), allowed],
-            Note =
-                $"{etcdSize}; 500 a second, keys at random, after {size.Rest.TotalSeconds:0} idle seconds; "
-                + "the system's cache of files is not limited",
-        };
+        return clock.Elapsed;
     }
 
-    private static long FreeBytes() => new DriveInfo(Path.GetTempPath()).AvailableFreeSpace;
+    /// <summary>The time from `member add` until the new member serves the newest revision.</summary>
+    private static async Task<TimeSpan> ReplaceAsync(MeasuredCluster cluster, KeySpace keys)
+    {
+        using var member = cluster.DescribeJoining();
+        using var toLeader = new GrpcChannel(cluster.Urls[0]);
+        using var toMember = new GrpcChannel(member.Endpoint);
+        var request = new RangeRequest { Key = keys.Key(0), Serializable = true };
+        var newest = await RevisionAsync(toLeader);
+        var addition = new MemberAddRequest { PeerURLs = { $"http://127.0.0.1:{member.PeerPort}" }, IsLearner = true };
 
-    /// <param name="Gigabytes">Of values.</param>
-    /// <param name="EtcdGigabytes">
-    /// The same for etcd, which reads its whole log of these transactions into memory when it starts.
-    /// </param>
-    /// <param name="MemoryBytes">The memory limit of a server.</param>
-    /// <param name="Rest">
-    /// The pause before reading. After gigabytes of writes, a disk delays some reads for a while, which is not typical
-    /// of a store in use.
-    /// </param>
-    private sealed record DiskSize(double Gigabytes, double EtcdGigabytes, long MemoryBytes, TimeSpan Rest);
+        var clock = Stopwatch.StartNew();
+        await toLeader.UnaryAsync("/etcdserverpb.Cluster/MemberAdd", addition, MemberAddResponse.Parser);
+        member.Start();
+        await Until.TrueAsync(HasCaughtUpAsync, _catchUpLimit, interval: TimeSpan.FromMilliseconds(200));
+        return clock.Elapsed;
+
+        async Task<bool> HasCaughtUpAsync()
+        {
+            try
+            {
+                return await RevisionAsync(toMember) >= newest;
+            }
+            catch (GrpcException) when (!member.Process.HasExited)
+            {
+                return false;
+            }
+        }
+
+        async Task<long> RevisionAsync(GrpcChannel channel)
+        {
+            var options = ClusterLoad.Options with { Timeout = TimeSpan.FromSeconds(5) };
+            var answer = await channel.UnaryAsync(RangeWorkload.Path, request, RangeResponse.Parser, options);
+            return answer.Header.Revision;
+        }
+    }
 }

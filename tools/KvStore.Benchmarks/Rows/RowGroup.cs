@@ -16,6 +16,12 @@ internal sealed record RowGroup(string Title, int Members, ClusterLifetime Lifet
     /// <summary>Writes what new servers hold before any row.</summary>
     public Func<MeasuredCluster, Task> PrepareAsync { get; init; } = _ => Task.CompletedTask;
 
-    /// <summary>The memory limit of each member; null for no limit. See <see cref="MemoryAllowance"/>.</summary>
-    public long? MemoryBytes { get; init; }
+    /// <summary>The volume of each member, unless the command line gives one; null for the machine's disk.</summary>
+    public VolumeModel? Volume { get; init; }
+
+    /// <summary>True if each row is repeated at <see cref="ComparedRow.FixedRate"/>, for its latency.</summary>
+    public bool HasFixedRates { get; init; }
+
+    /// <summary>True if a round takes too long to be repeated.</summary>
+    public bool HasOneRound { get; init; }
 }

@@ -18,7 +18,7 @@ internal sealed class MeasuredCluster : IDisposable
     /// A clean stop flushes buffers, and a start may read much of the store. A server that exceeds this limit gets no
     /// figure.
     /// </summary>
-    private static readonly TimeSpan RestartLimit = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan RestartLimit = TimeSpan.FromMinutes(15);
 
     /// <summary>Success, and what calls end with that their caller gave up: at etcd the third.</summary>
     private static readonly string[] CodesWithoutRefusal =
@@ -26,12 +26,6 @@ internal sealed class MeasuredCluster : IDisposable
         "grpc_code=\"OK\"",
         "grpc_code=\"Canceled\"",
         "grpc_code=\"Unknown\"",
-    ];
-
-    private static readonly string[] TroubleMetrics =
-    [
-        "etcd_server_heartbeat_send_failures_total ",
-        "etcd_server_leader_changes_seen_total ",
     ];
 
     /// <summary>Merging two million versions takes some ten seconds.</summary>
@@ -100,6 +94,9 @@ internal sealed class MeasuredCluster : IDisposable
     public IReadOnlyList<string[]> Logs =>
         [.. _members.Select(static member => member.Process.Errors.Split('\n', StringSplitOptions.RemoveEmptyEntries))];
 
+    /// <summary>The member that led when the cluster had started.</summary>
+    public ServerProcess First => _members[0];
+
     public ServerProgram Program { get; }
 
     public string Folder => _folder.Path;
@@ -113,7 +110,8 @@ internal sealed class MeasuredCluster : IDisposable
         string[]? further = null,
         bool usesTls = false,
         PeerLinks? links = null,
-        Func<ServerProcess, ServerProcess>? confine = null
+        Func<ServerProcess, ServerProcess>? confine = null,
+        VolumeModel? volume = null
     )
     {
         var folder = new TestFolder();
@@ -128,8 +126,8 @@ internal sealed class MeasuredCluster : IDisposable
         );
         try
         {
-            if (VolumeModel.OfMembers is { } volume)
-                await cluster.MountVolumesAsync(volume);
+            if ((VolumeModel.OfMembers ?? volume) is { } model)
+                await cluster.MountVolumesAsync(model);
             if (links is not null)
                 cluster._members = links.Connect(cluster._members, cluster.Scheme);
             if (confine is not null)
@@ -154,11 +152,7 @@ internal sealed class MeasuredCluster : IDisposable
     /// Writes every key of a space once, so that reads find something and puts overwrite; the time it took.
     /// </summary>
     public Task<TimeSpan> FillAsync(KeySpace keys) =>
-        AllDoneAsync(new PutWorkload(keys, ClusterLoad.Options, isSequential: true), clients: 200, keys.Count);
-
-    /// <summary>Overwrites keys at random, so that the store no longer has them in the order of the keys.</summary>
-    public Task<TimeSpan> OverwriteAsync(KeySpace keys, long puts) =>
-        AllDoneAsync(new PutWorkload(keys, ClusterLoad.Options), clients: 200, puts);
+        CompleteAsync(new PutWorkload(keys, ClusterLoad.Options, isSequential: true), clients: 200, keys.Count);
 
     /// <summary>
     /// As <see cref="FillAsync"/>, with many puts in a transaction, where it does not matter how the keys came.
@@ -166,7 +160,25 @@ internal sealed class MeasuredCluster : IDisposable
     public Task<TimeSpan> FillInBatchesAsync(KeySpace keys, int clients = 20)
     {
         var batches = new BatchPutWorkload(keys, ClusterLoad.Options);
-        return AllDoneAsync(batches, clients, batches.Calls);
+        return CompleteAsync(batches, clients, batches.Calls);
+    }
+
+    /// <summary>Makes this many calls to the first member, which must all succeed; the time that they took.</summary>
+    public async Task<TimeSpan> CompleteAsync(IWorkload workload, int clients, long calls)
+    {
+        using var channels = new Channels(this, connections: 20, members: 1);
+        var plan = new LoadPlan
+        {
+            Channels = channels.All,
+            Clients = clients,
+            Total = calls,
+        };
+        var result = await new LoadRun(workload, plan).RunAsync(CancellationToken.None);
+        return result.Done == calls
+            ? TimeSpan.FromSeconds(result.Seconds)
+            : throw new InvalidOperationException(
+                $"only {result.Done} of {calls} calls were done: {string.Join("; ", result.Failures.Keys)}"
+            );
     }
 
     /// <summary>Waits until the members have done what a load left them to do, merging above all.</summary>
@@ -195,7 +207,7 @@ internal sealed class MeasuredCluster : IDisposable
 
     /// <summary>Ends the only member in order and starts it on its data; the time until it answered.</summary>
     /// <param name="isCold">Whether the system forgets what it cached of the data in between.</param>
-    public async Task<TimeSpan> RestartAsync(bool isCold = false)
+    public async Task<TimeSpan> RestartAsync(bool isCold)
     {
         var member = _members[0];
         member.Process.Signal(ChildProcess.SignalTerminate);
@@ -207,6 +219,28 @@ internal sealed class MeasuredCluster : IDisposable
         Memory.Forget();
         await UntilHealthyAsync(member);
         return Stopwatch.GetElapsedTime(started);
+    }
+
+    /// <summary>Starts the first member again after a signal. The present leader then comes first.</summary>
+    public async Task ReviveFirstAsync()
+    {
+        if (!First.Process.HasExited)
+            await First.KillAsync();
+        First.Start();
+        await UntilHealthyAsync(First);
+        await PutLeaderFirstAsync();
+    }
+
+    /// <summary>A second member for a cluster of one without TLS. The caller adds, starts and disposes it.</summary>
+    public ServerProcess DescribeJoining()
+    {
+        var member = ServerProcess.OneMember(
+            First.Program,
+            _folder.Combine("joining"),
+            [.. Flags, .. Program.KubeadmFlags]
+        );
+        var both = $"{First.Name}=http://127.0.0.1:{First.PeerPort},joining=http://127.0.0.1:{member.PeerPort}";
+        return member.With("--name=joining", "--initial-cluster-state=existing", $"--initial-cluster={both}");
     }
 
     /// <summary>
@@ -235,20 +269,12 @@ internal sealed class MeasuredCluster : IDisposable
         return TimeSpan.FromMilliseconds(ticks * 10);
     }
 
-    /// <summary>Heartbeats that leaders sent late, and changes of the leader that members saw, so far.</summary>
-    public Task<long> TroublesAsync() =>
-        CountAsync(line => TroubleMetrics.Any(name => line.StartsWith(name, StringComparison.Ordinal)));
-
     /// <summary>Calls that were refused so far.</summary>
     public Task<long> RefusalsAsync() =>
         CountAsync(line =>
             line.StartsWith("grpc_server_handled_total{", StringComparison.Ordinal)
             && !CodesWithoutRefusal.Any(code => line.Contains(code, StringComparison.Ordinal))
         );
-
-    /// <summary>Watchers that members hold now.</summary>
-    public Task<long> WatchersAsync() =>
-        CountAsync(line => line.StartsWith("etcd_debugging_mvcc_watcher_total ", StringComparison.Ordinal));
 
     /// <summary>The sum of some lines of the members' metrics.</summary>
     public async Task<double> SumAsync(Func<string, bool> isCounted) =>
@@ -303,23 +329,6 @@ internal sealed class MeasuredCluster : IDisposable
             if (done.ExitCode != 0)
                 throw new InvalidOperationException($"the system still caches the files: {done.Errors}");
         }
-    }
-
-    private async Task<TimeSpan> AllDoneAsync(IWorkload workload, int clients, long calls)
-    {
-        using var channels = new Channels(this, connections: 20, members: 1);
-        var plan = new LoadPlan
-        {
-            Channels = channels.All,
-            Clients = clients,
-            Total = calls,
-        };
-        var result = await new LoadRun(workload, plan).RunAsync(CancellationToken.None);
-        return result.Done == calls
-            ? TimeSpan.FromSeconds(result.Seconds)
-            : throw new InvalidOperationException(
-                $"only {result.Done} of {calls} writes were done: {string.Join("; ", result.Failures.Keys)}"
-            );
     }
 
     private string UrlOf(ServerProcess member) => $"{Scheme}://{member.Endpoint}";

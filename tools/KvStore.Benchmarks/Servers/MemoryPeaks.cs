@@ -24,8 +24,6 @@ internal sealed class MemoryPeaks : IDisposable
 
     public double Own => Largest("RssAnon");
 
-    public double Resident => Largest("VmRSS");
-
     public double ResidentPeak => Largest("VmHWM");
 
     public double OwnPeak

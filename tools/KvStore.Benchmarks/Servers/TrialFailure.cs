@@ -14,4 +14,17 @@ internal static class TrialFailure
                 or TimeoutException
                 or IOException
                 or OperationCanceledException;
+
+    /// <summary>Returns the cause in words for a report. The error itself goes only to the standard error.</summary>
+    public static string LogAndDescribe(Exception failed)
+    {
+        Console.Error.WriteLine(failed.Message);
+        return failed switch
+        {
+            GrpcException { Code: StatusCode.DeadlineExceeded } => "a call timed out",
+            GrpcException or HttpRequestException => "a call failed",
+            TimeoutException or OperationCanceledException => "a step did not end in time",
+            _ => "a member ended, or a step could not be completed",
+        };
+    }
 }

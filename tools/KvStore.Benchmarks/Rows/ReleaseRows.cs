@@ -4,8 +4,8 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Benchmarks;
 
-/// <summary>Single keys: put, range and transaction, by few and by many clients.</summary>
-internal static class CallRows
+/// <summary>Short loads that show whether a release is slower than an earlier one.</summary>
+internal static class ReleaseRows
 {
     private const string Method =
         "Each row has new servers, which hold 10,000 keys of 256 B. h2load needs little CPU time itself, so it shows "
@@ -13,46 +13,31 @@ internal static class CallRows
 
     private static readonly KeySpace Keys = new();
 
-    public static RowGroup OneMember() =>
-        Group(
-            "One member without TLS",
-            members: 1,
-            [
-                Puts with
-                {
-                    Targets =
-                    [
-                        Target.AtLeast(Aspect.Ratio, 2.2, Bottleneck.Http2),
-                        Target.AtMost(Aspect.CpuRatio, 0.45, Bottleneck.Http2),
-                    ],
-                },
-                Ranges with
-                {
-                    Targets =
-                    [
-                        Target.AtLeast(Aspect.Ratio, 2, Bottleneck.EmptyCall),
-                        Target.AtMost(Aspect.CpuRatio, 0.5, Bottleneck.EmptyCall),
-                    ],
-                },
-                LonePuts with
-                {
-                    Targets =
-                    [
-                        Target.AtLeast(Aspect.Ratio, 1.6, Bottleneck.RoundTrip),
-                        Target.AtMost(Aspect.P99Ratio, 0.7, Bottleneck.RoundTrip),
-                    ],
-                },
-            ]
-        );
+    public static RowGroup OneMember() => Group("Full load of one member", members: 1, [Puts, Ranges, Txns, LonePuts]);
 
-    /// <summary>For the comparison with an earlier release.</summary>
-    public static RowGroup FullLoad() => Group("Full load of one member", members: 1, [Puts, Ranges, Txns, LonePuts]);
-
-    public static RowGroup FullLoadOfThree() =>
+    public static RowGroup ThreeMembers() =>
         Group("Full load of three members", members: 3, [Puts]) with
         {
             Method = "As for one member. All calls go to the leader.",
         };
+
+    public static RowGroup MillionKeys()
+    {
+        var keys = new KeySpace { Prefix = "large/", Count = 1_000_000 };
+        var ranges = new RangeWorkload(keys, ClusterLoad.Options, isSerializable: false);
+        Row[] rows =
+        [
+            Row.Timed("loading keys of 256 B, 100 in a transaction", cluster => cluster.FillInBatchesAsync(keys)),
+            Row.Timed("start until it answers", static cluster => cluster.RestartAsync(isCold: false)),
+            Rate("range of one key at random, 200 clients", ranges, clients: 200),
+            Rate("pages of 500 keys, 1 client", new PagedWorkload(keys, pageKeys: 500), clients: 1),
+            Rate("put of one key at random, 200 clients", new PutWorkload(keys, ClusterLoad.Options), clients: 200),
+        ];
+        return new RowGroup("A million keys", Members: 1, ClusterLifetime.Round, rows)
+        {
+            Method = "One member without TLS. In each round, a new server does all rows in order.",
+        };
+    }
 
     private static Row Puts => Many("put of 256 B, h2load", "Put", PutRequest());
 
@@ -75,6 +60,9 @@ internal static class CallRows
 
     private static Row Many(string name, string method, IMessage request) =>
         new(name, Unit.PerSecond, run => H2Load.RateAsync(run, "/etcdserverpb.KV/" + method, request));
+
+    private static Row Rate(string name, IWorkload load, int clients) =>
+        new(name, Unit.PerSecond, run => ClusterLoad.RateAsync(run, _ => load, clients));
 
     private static PutRequest PutRequest() => new() { Key = Keys.Key(1), Value = Keys.Value(new Primitives.Prng(1)) };
 
