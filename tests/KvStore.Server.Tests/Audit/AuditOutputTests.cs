@@ -60,6 +60,33 @@ public sealed class AuditOutputTests
     }
 
     [Fact]
+    public async Task LogOnTheSamePipe_IsRefused()
+    {
+        string[] flags = ["--audit-log=/dev/stderr", "--data-dir=/dev/null/never"];
+
+        var result = await ChildProcess.RunAsync(Checkout.Server, flags);
+
+        result.Errors.Should().Contain("goes to the same pipe");
+    }
+
+    [Fact]
+    public async Task RegularFile_BehindAnotherDescriptor_KeepsItsLines()
+    {
+        using var folder = new TestFolder();
+        var trail = folder.Combine("trail");
+        await File.WriteAllTextAsync(trail, "earlier\n");
+        using var member = ServerProcess
+            .OneMember("bash", folder.Combine("data"), "--audit-log=/dev/fd/3")
+            .Behind("-c", "exec \"$@\" 3<> \"$0\"", trail, Checkout.Server);
+        member.Start();
+        await member.UntilReadyAsync();
+
+        await member.TerminateAsync();
+
+        (await File.ReadAllTextAsync(trail)).Should().Match("earlier\n*\"start\"*\"stop\"*");
+    }
+
+    [Fact]
     public void Output_ThatFailsAtAnyByte_GetsEachLineOnce()
     {
         for (var failsAt = 0; failsAt < "one\ntwo\n".Length; failsAt++)

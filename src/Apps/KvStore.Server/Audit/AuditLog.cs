@@ -1,5 +1,4 @@
 using KvStore.Api;
-using KvStore.Platform.Linux;
 using Serilog;
 
 namespace KvStore.Server;
@@ -25,7 +24,7 @@ internal sealed class AuditLog : IDisposable
         options = options with { QueueBytesMax = memory.BufferBytes(options.QueueBytesMax, share: 8) };
         _queue = new AuditQueue(
             options,
-            settings.IsStandardOutput || OutputFiles.IsStream(settings.File)
+            settings.IsStream
                 ? AuditOutput.Open(settings, logger)
                 : new AuditFile(settings.File, settings.Rotation, options.Time, logger)
         );

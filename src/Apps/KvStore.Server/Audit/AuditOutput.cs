@@ -26,7 +26,7 @@ internal sealed class AuditOutput(Func<ReadOnlySpan<byte>, int> write, ILogger l
     {
         var name = settings.IsStandardOutput ? LogOutput.StandardOutput : settings.File;
         var inherited = settings.IsStandardOutput ? RawOutput.StandardOutput : OutputFiles.DescriptorOf(name);
-        var output = new RawOutput(inherited ?? OpenForGood(name));
+        var output = new RawOutput(inherited ?? OpenForGood(name, logger));
         if (inherited is not null && !output.IsGiven)
             throw new StartException($"--audit-log: {Describe(name)} is closed; redirect it, or name a file");
         return new AuditOutput(output.Write, logger) { Name = name };
@@ -67,8 +67,9 @@ internal sealed class AuditOutput(Func<ReadOnlySpan<byte>, int> write, ILogger l
     private static string Describe(string name) => name == LogOutput.StandardOutput ? "standard output" : name;
 
     /// <summary>The descriptor stays open until the process ends, because a write may hang beyond the stop.</summary>
-    private static int OpenForGood(string path)
+    private static int OpenForGood(string path, ILogger logger)
     {
+        logger.Info("opening the audit log; a named pipe waits for its reader", ("path", path));
         try
         {
             using var file = File.OpenHandle(path, FileMode.Open, FileAccess.Write, FileShare.ReadWrite);

@@ -1,4 +1,5 @@
 using KvStore.Api;
+using KvStore.Platform.Linux;
 using static KvStore.Server.ServerOptions;
 
 namespace KvStore.Server;
@@ -11,7 +12,18 @@ internal sealed record AuditSettings(string File, AuditPolicy Policy, bool Refus
     /// </summary>
     private const int NumberMax = 1_000_000;
 
+    private const int StandardError = 2;
+
     public bool IsStandardOutput => NamesStandardOutput(File);
+
+    /// <summary>
+    /// False for a regular file, which is appended to, synced and rotated. A file behind standard output or error
+    /// counts as a stream, because other lines are written at that descriptor's position.
+    /// </summary>
+    public bool IsStream =>
+        IsStandardOutput
+        || OutputFiles.DescriptorOf(File) is RawOutput.StandardOutput or StandardError
+        || (FileNames.IsIrregular(File) && !Directory.Exists(File));
 
     public static AuditSettings? Read(Settings settings, IReadOnlyList<string> logOutputs)
     {
@@ -59,6 +71,8 @@ internal sealed record AuditSettings(string File, AuditPolicy Policy, bool Refus
                 AuditLogFlag,
                 "--log-outputs or --audit-policy-file names the same file; choose another"
             );
+        if (FileNames.IsIrregular(file) && logOutputs.Any(output => SharesDescriptor(output, file)))
+            throw settings.Invalid(AuditLogFlag, "the member's log goes to the same pipe, and the lines would mix");
         return new AuditSettings(
             file,
             policy.Length == 0 ? AuditPolicy.NoReads : AuditPolicyFile.Read(policy),
@@ -71,6 +85,12 @@ internal sealed record AuditSettings(string File, AuditPolicy Policy, bool Refus
     /// Accepts the spellings of --log-outputs, Kubernetes' --audit-log-path, and many container images.
     /// </summary>
     private static bool NamesStandardOutput(string file) => file is LogOutput.StandardOutput or "-" or "/dev/stdout";
+
+    private static bool SharesDescriptor(string logOutput, string file)
+    {
+        var descriptor = logOutput == LogOutput.StandardOutput ? RawOutput.StandardOutput : StandardError;
+        return !LogOutput.IsFile(logOutput) && OutputFiles.DescriptorOf(file) == descriptor;
+    }
 
     private static int Number(Settings settings, ServerFlag<long> flag, int least) =>
         settings.Get(flag) is <= NumberMax and var number && number >= least
