@@ -88,7 +88,8 @@ public sealed class ReadReplicaTests : IAsyncLifetime
         await RunAsync(Voter, "member", "update", id, "--read-replica");
         (await RefusalAsync(Voter, "member", "promote", id)).Should().Contain("a read replica is not promoted");
         await RunAsync(Voter, "member", "update", id, "--read-replica=false");
-        await RunAsync(Voter, "member", "promote", id);
+        // The log is short, so a learner that lacks the last few entries is not in sync.
+        await Until.TrueAsync(async () => await new CtlRun().RunAtAsync(Voter.Endpoint, "member", "promote", id) == 0);
         (await RefusalAsync(Voter, "member", "update", id, "--read-replica")).Should().Contain("this member votes");
 
         var zones = await UntilAsync(["EvenVoters", "ZoneHasMajority", "VotersShareMachine"], Voter.Endpoint, Usual);

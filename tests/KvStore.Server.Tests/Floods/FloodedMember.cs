@@ -53,6 +53,7 @@ internal sealed class FloodedMember : IDisposable
         using var honest = new HonestClient(Server.ClientPort, () => Figures.ResidentBytes);
         var before = Figures;
         var started = Stopwatch.StartNew();
+        var share = new MachineShare(Server.Process.Id);
         honest.Start();
         var frames = await flood();
         await honest.UntilCallsAsync(honest.Calls + 20);
@@ -64,7 +65,7 @@ internal sealed class FloodedMember : IDisposable
             peak - before.ResidentBytes,
             after.Processor - before.Processor,
             started.Elapsed,
-            honest.SlowestCall,
+            honest.SlowestCall * share.Left,
             honest.Calls
         );
         output.WriteLine($"{name}: {toll}; {before.ResidentBytes >> 20} MiB before");

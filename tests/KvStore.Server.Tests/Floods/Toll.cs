@@ -7,7 +7,7 @@ namespace KvStore.Server.Tests;
 /// <param name="GrownBytes">Resident memory at its highest, beyond what was held before.</param>
 /// <param name="Processor">Processor time of the server.</param>
 /// <param name="Elapsed">Time the flood took.</param>
-/// <param name="SlowestCall">Longest call of an honest client beside it.</param>
+/// <param name="SlowestCall">Longest call of an honest client beside it, without other programs' share.</param>
 /// <param name="Calls">How many calls that client had answered.</param>
 internal sealed record Toll(
     long Frames,
