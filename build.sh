@@ -260,7 +260,7 @@ bench() {
   fetch_peers
   fresh_server "$project"
   wait "$fetching" || exit 1
-  case "${1:-compare}" in compare | --*) need_kubernetes; need_volume_tools ;; esac
+  case "${1:-compare}" in compare | --*) need_kubernetes; [ "$(id -u)" != 0 ] || need_volume_tools ;; esac
   export KVSTORE_ETCD_DIR="$CACHE/etcd/usr/bin" KVSTORE_H2LOAD_DIR="$CACHE/h2load"
   exec "$BENCHMARKS" --server "$CACHE/publish/kvstore" "$@"
 }

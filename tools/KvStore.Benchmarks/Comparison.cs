@@ -15,7 +15,11 @@ internal sealed class Comparison(BenchmarkOptions options)
         foreach (var group in groups)
         {
             var rows = group.Rows.Where(row => IsWanted(group, row)).ToList();
-            if (group.Lifetime == ClusterLifetime.Row)
+            if (rows.Count > 0 && group.Volume is not null && !Environment.IsPrivilegedProcess)
+            {
+                await Console.Error.WriteLineAsync($"{group.Title}: left out, because a modelled volume needs root");
+            }
+            else if (group.Lifetime == ClusterLifetime.Row)
             {
                 foreach (var row in rows)
                     await RunRowAsync(new ComparedRow(group, row));

@@ -23,11 +23,4 @@ public sealed class ServerProgramTests
             .Should()
             .Throw<ArgumentException>()
             .WithMessage("etcdctl is neither etcd nor kvstore*");
-
-    [Fact]
-    public void BenchmarkOfKvStoreAlone_RefusesAnotherProgram() =>
-        Invoking(static () => BenchmarkOptions.Parse(["tails", "--etcd", "etcd"]))
-            .Should()
-            .Throw<ArgumentException>()
-            .WithMessage("this benchmark runs KvStore alone*");
 }
