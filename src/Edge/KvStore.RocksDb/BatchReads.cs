@@ -138,7 +138,11 @@ internal sealed class BatchReads(DatabaseHandle database, RocksStoreOptions opti
         var blocksBefore = PageCache.BlocksReadByThread();
         var hasAll = family.TryGetMany(read, keys, places, destination);
         if (PageCache.BlocksReadByThread() != blocksBefore)
+        {
             _isCold = true;
+            options.ListReadDisk?.Invoke();
+        }
+
         return hasAll;
     }
 }

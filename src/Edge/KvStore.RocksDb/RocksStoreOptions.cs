@@ -116,6 +116,9 @@ public sealed record RocksStoreOptions
     /// </summary>
     public Action<StorageException>? ReadFailed { get; init; }
 
+    /// <summary>Called after each read of <see cref="IOrderedStore.TryGetMany"/> from the disk. Any thread.</summary>
+    public Action? ListReadDisk { get; init; }
+
     /// <summary>Called with the duration of each successful write. Runs on the writing thread.</summary>
     public Action<TimeSpan>? Written { get; init; }
 

@@ -30,7 +30,24 @@ public sealed class StoreFilesTests : IDisposable
     [InlineData(2000, 200, 8000, 0)]
     [InlineData(500, -100, 8000, 0)]
     public void WarmUp_StaysWithinTheBudgetAndTheMachine(long files, long unusedBudget, long available, long loaded) =>
-        StoreWarmUp.BytesToLoad(files, unusedBudget, available).Should().Be(loaded);
+        StoreWarmUp.BytesToLoad(files, unusedBudget, available, isFirst: true).Should().Be(loaded);
+
+    [Theory]
+    [InlineData(750, 750)]
+    [InlineData(751, 0)]
+    public void WarmUp_IsRepeatedOnlyForAStoreThatFits(long files, long loaded) =>
+        StoreWarmUp.BytesToLoad(files, 1000, 8000, isFirst: false).Should().Be(loaded);
+
+    [Theory]
+    [InlineData(0, 20)]
+    [InlineData(20, 60)]
+    [InlineData(3600, 3600)]
+    public void WarmUp_ThatWasInVain_PausesLonger(int vainSeconds, int seconds)
+    {
+        var pause = StoreWarmUp.PauseAfter(TimeSpan.FromSeconds(10), TimeSpan.FromSeconds(vainSeconds));
+
+        pause.TotalSeconds.Should().Be(seconds);
+    }
 
     [Fact]
     public async Task Start_AfterAReboot_LoadsTheFiles()
@@ -42,6 +59,24 @@ public sealed class StoreFilesTests : IDisposable
 
         await _member.UntilLoggedAsync(Loaded);
         (await CachedTables.CachedShareAsync(Data)).Should().BeGreaterThan(0.9);
+    }
+
+    [Fact]
+    public async Task Lists_AfterTheSystemEvictedTheFiles_LoadThemAgain()
+    {
+        await FillAndStopAsync(_member);
+        _member.Start();
+        await _member.UntilReadyAsync();
+        await _member.UntilLoggedAsync(Loaded);
+        await CachedTables.EvictAsync(Data);
+
+        // One list may need the disk too seldom, because some of its values are in the block cache.
+        await Until.TrueAsync(async () =>
+        {
+            await Kvctl.At(_member.Endpoint).SucceedAsync("get", "", "--from-key", "--command-timeout=60s");
+            await CachedTables.RequestEvictionAsync(Data);
+            return Regex.Count(_member.Process.Errors, Loaded) > 1;
+        });
     }
 
     [Fact]

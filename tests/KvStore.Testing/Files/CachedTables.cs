@@ -9,10 +9,16 @@ public static class CachedTables
     public static async Task EvictAsync(string directory)
     {
         Assert.SkipUnless(File.Exists("/usr/bin/fincore"), "fincore is not installed");
-        foreach (var file in FilesIn(directory))
-            await ChildProcess.RunAsync("dd", [$"if={file}", "iflag=nocache", "count=0"]).ConfigureAwait(false);
+        await RequestEvictionAsync(directory).ConfigureAwait(false);
         var share = await CachedShareAsync(directory).ConfigureAwait(false);
         Assert.SkipWhen(share > 0.1, "this file system keeps its files in memory");
+    }
+
+    /// <summary>Asks the system to evict the files, and does not check the result.</summary>
+    public static async Task RequestEvictionAsync(string directory)
+    {
+        foreach (var file in FilesIn(directory))
+            await ChildProcess.RunAsync("dd", [$"if={file}", "iflag=nocache", "count=0"]).ConfigureAwait(false);
     }
 
     /// <summary>The cached bytes for each byte of the files. Whole pages count, so it can exceed 1.</summary>

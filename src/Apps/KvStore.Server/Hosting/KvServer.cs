@@ -141,7 +141,7 @@ internal sealed class KvServer : IAsyncDisposable
         var member = BuildAround(node, lateNetwork);
         var verification = new TakeoverVerification(_parts, member);
         await member.Peers.StartAsync();
-        StoreWarmUp.Start(_parts.Pins.Resolve(node.StorePath), Options.Memory, Logger, _stopping.Token);
+        _parts.WarmUp.Start(() => _parts.Pins.Resolve(node.StorePath), _stopping.Token);
 
         var exit = new MemberExit(_parts, member, _ending);
         _threadPool = ThreadPoolGuard.Start();

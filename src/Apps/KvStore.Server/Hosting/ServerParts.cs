@@ -31,6 +31,7 @@ internal sealed class ServerParts
         );
         Metrics = new MetricsExposition(options, slow, Descriptors.Clients) { Memory = Memory };
         Auth = new AuthSetup(options, logger, TimeProvider.System);
+        WarmUp = new StoreWarmUp(options.Memory, logger);
     }
 
     public ServerOptions Options { get; }
@@ -63,12 +64,15 @@ internal sealed class ServerParts
 
     public AuthSetup Auth { get; }
 
+    public StoreWarmUp WarmUp { get; }
+
     public RocksStoreOptions Store =>
         Options.Memory.Store(Memory.Cache) with
         {
             OpenFilesMax = Descriptors.StoreFiles,
             Pins = Pins,
             Layout = Options.StoreLayout,
+            ListReadDisk = WarmUp.NoteDiskRead,
         };
 
     private static ApiOptions ApiOptionsOf(ServerOptions options, LoadRefusals refusals, ILogger logger) =>

@@ -5,35 +5,91 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// Loads the store's files into the page cache after a start, while the member already serves. After a reboot, each
-/// value of a list would otherwise cost one random read of the disk.
+/// Loads the store's files into the page cache while the member serves: after a start, and again when lists show that
+/// the system has evicted them. Each value of a list would otherwise cost one random read of the disk. Any thread.
 /// </summary>
-internal static class StoreWarmUp
+internal sealed class StoreWarmUp(MemoryBudget budget, ILogger logger)
 {
     /// <summary>
     /// Files of more than this many times the room stay cold. The loading would delay all reads, and spare few.
     /// </summary>
     private const int FileBytesPerRoomByteMax = 4;
 
+    /// <summary>The files are loaded again after lists have read from the disk this often.</summary>
+    private const int DiskReadsPerLoading = 400;
+
+    private static readonly TimeSpan _pauseMax = TimeSpan.FromHours(1);
+
+    private volatile TaskCompletionSource _due = new();
+    private long _diskReads;
+
     /// <summary>Nobody waits for the thread, because it changes nothing, and its disk may hang.</summary>
-    public static void Start(string directory, MemoryBudget budget, ILogger logger, CancellationToken stop) =>
-        new Thread(() => Run(directory, budget, logger, stop)) { Name = "warm up", IsBackground = true }.Start();
+    public void Start(Func<string> directory, CancellationToken stop) =>
+        new Thread(() => Run(directory, stop)) { Name = "warm up", IsBackground = true }.Start();
+
+    /// <summary>Counts a read of a list that the page cache could not serve.</summary>
+    public void NoteDiskRead()
+    {
+        if (Interlocked.Increment(ref _diskReads) >= DiskReadsPerLoading)
+            _due.TrySetResult();
+    }
 
     /// <summary>How much of the files to load. A quarter of the unused memory is left for the member to grow.</summary>
-    internal static long BytesToLoad(long fileBytes, long unusedBudgetBytes, long availableBytes)
+    internal static long BytesToLoad(long fileBytes, long unusedBudgetBytes, long availableBytes, bool isFirst)
     {
         var room = Math.Min(unusedBudgetBytes, availableBytes) / 4 * 3;
+        // The lists of a store that does not fit always need the disk, so loading a part again would never end.
+        if (fileBytes > room && !isFirst)
+            return 0;
         return fileBytes / FileBytesPerRoomByteMax >= room ? 0 : Math.Min(fileBytes, room);
     }
 
-    private static void Run(string directory, MemoryBudget budget, ILogger logger, CancellationToken stop)
+    /// <summary>
+    /// A limit that the member cannot see may evict the files at once. The pauses then grow, so that loading does not
+    /// keep the disk busy.
+    /// </summary>
+    /// <param name="loading">The duration of the latest loading.</param>
+    /// <param name="vainPause">The previous pause if the files were evicted within it, or else zero.</param>
+    internal static TimeSpan PauseAfter(TimeSpan loading, TimeSpan vainPause)
+    {
+        var pause = 2 * (loading + vainPause);
+        return pause < _pauseMax ? pause : _pauseMax;
+    }
+
+    private void Run(Func<string> directory, CancellationToken stop)
+    {
+        try
+        {
+            var vainPause = TimeSpan.Zero;
+            for (var isFirst = true; ; isFirst = false)
+            {
+                var started = Stopwatch.GetTimestamp();
+                LoadStore(directory(), isFirst, stop);
+                // The disk reads during a loading are no reason for another one.
+                Interlocked.Exchange(ref _diskReads, 0);
+                _due = new TaskCompletionSource();
+
+                var pause = PauseAfter(Stopwatch.GetElapsedTime(started), vainPause);
+                Task.Delay(pause, stop).Wait(stop);
+                vainPause = _due.Task.IsCompleted ? pause : TimeSpan.Zero;
+                _due.Task.Wait(stop);
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            // The member stops.
+        }
+    }
+
+    private void LoadStore(string directory, bool isFirst, CancellationToken stop)
     {
         var started = Stopwatch.GetTimestamp();
         try
         {
             var files = new DirectoryInfo(directory).GetFiles("*.sst").Where(static file => file.Exists).ToList();
             var fileBytes = files.Sum(static file => file.Length);
-            var bytes = BytesToLoad(fileBytes, budget.Bytes - Environment.WorkingSet, PageCache.AvailableBytes());
+            var unusedBudgetBytes = budget.Bytes - Environment.WorkingSet;
+            var bytes = BytesToLoad(fileBytes, unusedBudgetBytes, PageCache.AvailableBytes(), isFirst);
             if (bytes == 0)
                 return;
             Load(files, bytes, stop);
@@ -44,9 +100,9 @@ internal static class StoreWarmUp
                 ("took", Stopwatch.GetElapsedTime(started))
             );
         }
-        catch (Exception ended) when (ended is OperationCanceledException or DirectoryNotFoundException)
+        catch (DirectoryNotFoundException)
         {
-            // The member stops, or a snapshot has replaced the store.
+            // A snapshot has replaced the store.
         }
         catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
         {
