@@ -1,3 +1,5 @@
+using KvStore.Benchmarks;
+
 namespace KvStore.Load.Tests;
 
 public sealed class KubernetesResultTests
@@ -65,6 +67,14 @@ public sealed class KubernetesResultTests
 
         foreach (var (result, reason) in cases)
             (result.Passed, string.Join("; ", result.Reasons)).Should().Be((false, reason));
+    }
+
+    [Fact]
+    public void Benchmark_CountsFailedCalls_WithoutQuotingTheirErrors()
+    {
+        Dictionary<string, long> failures = new() { ["list: Unavailable: gone"] = 2, ["list: OutOfRange: late"] = 1 };
+
+        KubernetesTrial.LogAndDescribe(_atTheLimits with { Failures = failures }).Should().Equal("3 failed: list");
     }
 
     private static LatencySummary Times(double mostMillis, double longestMillis) =>

@@ -27,6 +27,20 @@ internal sealed record KubernetesTrial(
 
     public bool Passed => Reasons.Count == 0;
 
+    /// <summary>Returns the reasons with only the kinds of the failed calls. Errors go to the standard error.</summary>
+    public static IReadOnlyList<string> LogAndDescribe(KubernetesResult result)
+    {
+        Dictionary<string, long> byCall = [];
+        foreach (var (callAndError, count) in result.Failures)
+        {
+            Console.Error.WriteLine(callAndError);
+            var call = callAndError.Split(':')[0];
+            byCall[call] = byCall.GetValueOrDefault(call) + count;
+        }
+
+        return [.. (result with { Failures = byCall }).Reasons, .. result.Faults.Examples];
+    }
+
     public static async Task<KubernetesTrial> RunAsync(
         KubernetesOptions options,
         Side side,
@@ -67,7 +81,7 @@ internal sealed record KubernetesTrial(
         try
         {
             var result = await run.RunAsync(cancellationToken);
-            return new(side, nodes, result, meter.Costs, [.. result.Reasons, .. result.Faults.Examples])
+            return new(side, nodes, result, meter.Costs, LogAndDescribe(result))
             {
                 UntilQuiet = untilQuiet,
                 Stalls = meter.Stalls,

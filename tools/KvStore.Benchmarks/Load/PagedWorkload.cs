@@ -7,10 +7,10 @@ namespace KvStore.Benchmarks;
 
 /// <summary>
 /// Reads one page of a key space in each call, from the first page to the last, and then begins again. As in
-/// kube-apiserver's lists, each range reaches to the end of the prefix, so the server counts the remaining keys. The
-/// first key of a page is calculated, so that answers need not be decoded.
+/// kube-apiserver's lists, each range reaches to the end of the prefix, so the server counts the remaining keys; with
+/// <c>namesEnds</c>, it ends with its page. The first key of a page is calculated, so that answers need not be decoded.
 /// </summary>
-internal sealed class PagedWorkload(KeySpace keys, long pageKeys) : IWorkload
+internal sealed class PagedWorkload(KeySpace keys, long pageKeys, bool namesEnds = false) : IWorkload
 {
     public string Name => "pages";
 
@@ -29,7 +29,7 @@ internal sealed class PagedWorkload(KeySpace keys, long pageKeys) : IWorkload
         new RangeRequest
         {
             Key = keys.Key(page * pageKeys),
-            RangeEnd = keys.End,
+            RangeEnd = namesEnds ? keys.Key((page + 1) * pageKeys) : keys.End,
             Limit = pageKeys,
         }.ToByteArray();
 }

@@ -12,6 +12,7 @@ internal static class HeadlineRows
         + "Beside each load, a client overwrites up to 50 of those keys a second, and compacts every 10 s. "
         + "Clients connect to all members, and a single client to the leader. Each measured writer repeats one random value. "
         + "As in Kubernetes, each page of a list has the count of the remaining keys, which costs etcd more than KvStore. "
+        + "The ranges read the same pages, but name the end of each, so nothing is counted. "
         + "The second table repeats each load at half of the slower server's rate. A call's time counts from when it was due, "
         + "and an event's from when its write was sent.";
 
@@ -37,7 +38,7 @@ internal static class HeadlineRows
             Calls("put of 4 KiB", clients: 1, _ => new PutWorkload(_objects, options)),
             Calls("get of 4 KiB", clients: 200, _ => new RangeWorkload(_objects, options, isSerializable: false)),
             Calls("list in pages of 500 keys", clients: 6, _ => new PagedWorkload(_objects, pageKeys: 500)),
-            Calls("keep-alive on a new stream", clients: 200, _ => new RenewalWorkload()),
+            Calls("range of 500 keys", clients: 6, _ => new PagedWorkload(_objects, pageKeys: 500, namesEnds: true)),
             BesideUse("events of 4 KiB, 20 watchers and 20 writers", static run =>
                 ClusterLoad.EventsAsync(run, _busy, watchers: 20, writers: 20)
             ),
