@@ -12,6 +12,7 @@ internal static class AllRows
                 KubernetesRows.All(),
                 RebootRows.All(),
                 LeaderRows.All(),
+                SmallStoreRows.All(),
                 LargeStoreRows.All(options.Gigabytes),
             ];
 }

@@ -37,8 +37,9 @@ internal sealed class Certificates
             "--peer-client-cert-auth=true",
         ];
 
+    /// <summary>Channels that share this instance load the files only once.</summary>
     public TlsClientOptions ClientOptions =>
-        new()
+        field ??= new()
         {
             CaFile = CaFile,
             CertificateFile = CertificateFile,
