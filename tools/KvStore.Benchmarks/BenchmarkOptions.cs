@@ -48,10 +48,13 @@ internal sealed record BenchmarkOptions
 
     private string? Output { get; init; }
 
+    /// <summary>The fetched etcd is older than the published one, and only root can measure the reboot.</summary>
     private bool IsPublishedMethod =>
         this is { IsRelease: false, Only: "", Rounds: >= 3, Duration.TotalSeconds: >= 30, Gigabytes: 8 }
         && VolumeModel.OfMembers is null
-        && ServerProgram.Of(ProgramOf(Side.Etcd)).IsEtcd;
+        && Environment.IsPrivilegedProcess
+        && OtherPath is not null
+        && ServerProgram.Of(OtherPath).IsEtcd;
 
     public static BenchmarkOptions Parse(IReadOnlyList<string> arguments)
     {
