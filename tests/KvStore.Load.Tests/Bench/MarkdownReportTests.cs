@@ -15,6 +15,18 @@ public sealed class MarkdownReportTests
     }
 
     [Fact]
+    public void Cost_ThatNoRowHasMeasured_HasNoColumn()
+    {
+        var result = new Measurement { Figure = 300, OwnMegabytes = 120 };
+        _row.Turns.Add(new Turn(Side.Ours, Round: 1) { Result = result });
+
+        var lines = MarkdownReport.Section([_row], "etcd").Split('\n');
+
+        lines.Should().Contain("| Work | etcd | KvStore | Ratio | Anonymous MiB |");
+        lines.Should().Contain("| put | – | 300 /s | – | – / 120 |");
+    }
+
+    [Fact]
     public void FixedRate_IsHalfOfTheSlowerSides_AndFallingBehindItLosesTheRound()
     {
         _row.Turns.AddRange([.. Turns(Side.Etcd, 900), .. Turns(Side.Ours, 400)]);

@@ -11,9 +11,7 @@ internal sealed record Measurement
     /// <summary>The servers' processor time, all members together, for one operation, in microseconds.</summary>
     public double? CpuMicros { get; init; }
 
-    /// <summary>
-    /// The largest resident set of any member since it started, or since the row began where a row says so.
-    /// </summary>
+    /// <summary>The largest resident set of any member in the turn.</summary>
     public double? PeakMegabytes { get; init; }
 
     /// <summary>The largest own memory of any member, in the same time as <see cref="PeakMegabytes"/>.</summary>

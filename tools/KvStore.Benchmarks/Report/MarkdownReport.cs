@@ -8,6 +8,14 @@ internal static class MarkdownReport
 {
     private const string HandWrittenMark = "<!-- The rest of this page is written by hand.";
 
+    /// <summary>A table has only the columns that one of its rows has measured.</summary>
+    private static readonly CostColumn[] _costs =
+    [
+        new("CPU time, µs", static result => result.CpuMicros),
+        new("Anonymous MiB", static result => result.OwnMegabytes),
+        new("Resident MiB", static result => result.PeakMegabytes),
+    ];
+
     public static async Task WriteAsync(BenchmarkOptions options, IReadOnlyList<ComparedRow> rows)
     {
         var other = options.NameOf(Side.Etcd);
@@ -21,9 +29,10 @@ internal static class MarkdownReport
     public static string Section(IReadOnlyList<ComparedRow> rows, string other)
     {
         var group = rows[0].Group;
+        var costs = _costs.Where(cost => rows.Any(row => cost.CellOf(row) != None)).ToList();
         var figures = MarkdownTable.Of(
-            ["Work", other, "KvStore", "Ratio", "CPU time, µs", "Anonymous MiB", "Resident MiB"],
-            rows.Select(FigureCells)
+            ["Work", other, "KvStore", "Ratio", .. costs.Select(static cost => cost.Title)],
+            rows.Select(row => FigureCells(row, costs))
         );
         var latencies = MarkdownTable.Of(
             ["99th percentile", "Fixed rate", other, "KvStore", "Ratio"],
@@ -41,7 +50,7 @@ internal static class MarkdownReport
         return $"""
             # Benchmarks
 
-            `{options.Command}` measures these figures. The two servers take turns, and share the machine with their clients. Both sync every write to disk, and have kubeadm's settings for snapshots and watches.
+            `{options.Command}` measures these figures. The two servers take turns, and share the machine with their clients, which are those of `kvctl bench` unless a row names others. Both sync every write to disk, and have kubeadm's settings for snapshots and watches.
 
             - A figure is the median of the rounds. Where a cell has two, the second is KvStore's.
             - A ratio is KvStore's figure divided by the other, with the lowest and the highest ratio of a round. For a rate, higher is better; otherwise, lower is better.
@@ -54,18 +63,16 @@ internal static class MarkdownReport
             """;
     }
 
-    private static string FigureCells(ComparedRow row)
+    private static string FigureCells(ComparedRow row, IEnumerable<CostColumn> costs)
     {
         var figures = new PairedFigures(row.Turns, static result => result.Figure);
-        return MarkdownTable.Cells(
+        return MarkdownTable.Cells([
             row.Row.Name,
             WithUnit(figures.Other, row.Row.Unit),
             WithUnit(figures.Ours, row.Row.Unit),
             figures.Ratio,
-            new PairedFigures(row.Turns, static result => result.CpuMicros).Both,
-            new PairedFigures(row.Turns, static result => result.OwnMegabytes).Both,
-            new PairedFigures(row.Turns, static result => result.PeakMegabytes).Both
-        );
+            .. costs.Select(cost => cost.CellOf(row)),
+        ]);
     }
 
     private static string LatencyCells(ComparedRow row)
@@ -106,5 +113,10 @@ internal static class MarkdownReport
     {
         var text = File.Exists(path) ? await File.ReadAllTextAsync(path) : "";
         return text.IndexOf(HandWrittenMark, StringComparison.Ordinal) is >= 0 and var start ? text[start..] : "";
+    }
+
+    private sealed record CostColumn(string Title, Func<Measurement, double?> FigureOf)
+    {
+        public string CellOf(ComparedRow row) => new PairedFigures(row.Turns, FigureOf).Both;
     }
 }

@@ -42,7 +42,7 @@ internal static class LargeStoreRows
                 )
                 + "which were written in random order. A tenth of them were overwritten and compacted. The replacement joins this "
                 + "member as a learner, because three such members would compete for the machine's page cache. Its own memory is not measured. "
-                + "The size is that of the values, so etcd's file is larger, and both servers have a raised quota.",
+                + "The size is that of the values, so etcd's file is larger, and both servers have a raised quota. The client discards the backup.",
             HasOneRound = true,
             PrepareAsync = cluster =>
                 new DriveInfo(cluster.Folder).AvailableFreeSpace >= DiskFactor * gigabytes * 1e9

@@ -9,7 +9,7 @@ namespace KvStore.Benchmarks;
 internal static class LeaderRows
 {
     private const string Method =
-        "Three members with mutual TLS have the default timeouts. Clients send 200 puts a second to the two followers, "
+        "Three members with mutual TLS have new stores and the default timeouts. Clients send 200 puts a second to the two followers, "
         + "and give each up after half a second. The pause is the longest time in which no put is acknowledged.";
 
     private const int PutsPerSecond = 200;
