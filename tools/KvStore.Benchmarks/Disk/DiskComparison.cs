@@ -60,6 +60,7 @@ internal sealed class DiskComparison(DiskOptions options, VolumeModel volume)
         var program = options.Servers.ProgramOf(side);
         var flags = ServerProgram.Of(program).KubeadmFlags;
         using var cluster = await MeasuredCluster.StartAsync(program, options.Members, further: flags);
+        cluster.PinFiles();
         var filling = await cluster.FillInBatchesAsync(keys, FillingClients);
         Console.WriteLine(Invariant($"- filled in {filling.TotalSeconds:N0} s"));
         await cluster.SettleAsync();
@@ -102,10 +103,10 @@ internal sealed class DiskComparison(DiskOptions options, VolumeModel volume)
         {
             FileBytesPerByte = fileBytes / options.Members / (options.StoreMegabytes * 1e6),
         };
-        foreach (var note in DiskReport.Notes(step))
-            Console.WriteLine($"- {note}");
-        foreach (var failure in compactions.Failures)
-            Console.WriteLine($"- {plan.Name}: a compaction failed: {failure}");
+        Console.WriteLine($"- {DiskReport.Summary(step)}; {compactions.Failures.Count} compactions failed");
+        // The report counts the failures. Their errors go to the standard error.
+        foreach (var note in OverloadReport.Notes(result).Concat(compactions.Failures))
+            await Console.Error.WriteLineAsync(note);
         return step;
     }
 

@@ -43,13 +43,13 @@ internal static class DiskReport
             """
         );
 
-    public static IEnumerable<string> Notes(DiskStep step)
+    public static string Summary(DiskStep step)
     {
         var rate = Invariant(
             $"{step.Puts.DonePerSecond:N0} puts a second, {step.Writes.Amplification:N2} bytes for each"
         );
         var times = Invariant($"99 % in {Millis(step, 99):N0} ms, all in {Millis(step, 100):N0} ms");
-        return [$"{step.Result.Name}: {rate}, {times}", .. OverloadReport.Notes(step.Result)];
+        return $"{step.Result.Name}: {rate}, {times}";
     }
 
     public static string Tables(IReadOnlyList<DiskTrial> trials)

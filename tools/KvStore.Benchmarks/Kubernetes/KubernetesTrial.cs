@@ -59,6 +59,7 @@ internal sealed record KubernetesTrial(
             further: ServerProgram.Of(program).KubeadmFlags,
             usesTls: true
         );
+        cluster.PinFiles();
         using var channels = new Channels(cluster, connections: Members * (1 + KubernetesModel.Resources), Members);
         var sets = channels.All.Chunk(Members).ToArray();
         await using var probe = new SyncProbe(await cluster.DiskAsync());

@@ -66,6 +66,7 @@ internal sealed class OverloadComparison(OverloadOptions options)
             further: ServerProgram.Of(program).KubeadmFlags,
             usesTls: options.UsesTls
         );
+        cluster.PinFiles();
         // The quiet calls are awaited at the end, because the last step must follow the one before without a pause.
         Dictionary<OverloadStep, Task<GroupResult>> quietRuns = [];
         using var generator = new OverloadGenerator(
@@ -84,15 +85,16 @@ internal sealed class OverloadComparison(OverloadOptions options)
             steps = await StepsAsync(cluster, generator);
 
         Console.WriteLine(OverloadReport.Table([steps]));
-        foreach (var note in steps.SelectMany(OverloadReport.Notes))
-            Console.WriteLine($"- {note}");
-        Console.WriteLine($"- {compactions}");
+        Console.WriteLine($"- compactions: {compactions.Done} done, and {compactions.Failures.Count} failed");
+        // The report counts the failures. Their errors go to the standard error.
+        foreach (var note in steps.SelectMany(OverloadReport.Notes).Concat(compactions.Failures))
+            await Console.Error.WriteLineAsync(note);
         foreach (var (name, step) in steps)
         {
             var quiet = await quietRuns[step];
             _quietSteps.Add(new QuietStep(side, name, step.DonePerSecond, quiet.Load));
             if (!quiet.AllSucceeded)
-                Console.WriteLine($"- {name}: {quiet}");
+                await Console.Error.WriteLineAsync($"{name}: {quiet}");
         }
 
         return steps;

@@ -21,6 +21,8 @@ internal static class Machine
                 CultureInfo.InvariantCulture,
                 $"disk: {disk.DriveFormat}, {disk.AvailableFreeSpace >> 30} GiB free"
             );
+        if (!Environment.IsPrivilegedProcess)
+            yield return "page cache: the stores are not locked in it, because that needs root";
     }
 
     /// <summary>The memory that programs can still take, with the cache that the system would give up.</summary>

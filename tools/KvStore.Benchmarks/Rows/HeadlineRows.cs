@@ -10,7 +10,8 @@ internal static class HeadlineRows
     private const string Method =
         "Each row has new clusters with 20,000 keys of 4 KiB, which were written twice in random order, and compacted. "
         + "Beside each load, a client overwrites up to 50 of those keys a second, and compacts every 10 s. "
-        + "Clients connect to all members, and a single client to the leader. Each measured writer repeats one random value. "
+        + "Clients connect to all members, and a single client to the leader. "
+        + "Each measured writer repeats one random value, which favours KvStore, because only KvStore compresses its files. "
         + "As in Kubernetes, each page of a list has the count of the remaining keys, which costs etcd more than KvStore. "
         + "The ranges read the same pages, but name the end of each, so nothing is counted. "
         + "The second table repeats each load at half of the slower server's rate. A call's time counts from when it was due, "
@@ -47,6 +48,7 @@ internal static class HeadlineRows
         {
             Method = Method,
             UsesTls = true,
+            PinsFiles = true,
             HasFixedRates = true,
             PrepareAsync = static cluster => StoreAging.FillAsync(cluster, _objects, overwrittenShare: 1),
         };

@@ -30,8 +30,9 @@ internal static class KubernetesRows
         )
         {
             UsesTls = true,
+            PinsFiles = true,
             Method =
-                "kube-apiserver 1.34 stores its data in three members with mutual TLS. It takes most of the machine itself, so look at CPU and memory, "
+                "kube-apiserver 1.34 stores its data in three new members with mutual TLS. It takes most of the machine itself, so look at CPU and memory, "
                 + "which are the store's alone. The feature `ListFromCacheSnapshot` is off, so that the pages of a list come from the store.",
             PrepareAsync = async cluster => cluster.ApiServer = await ApiServer.StartAsync(cluster),
         };

@@ -19,6 +19,9 @@ internal sealed record RowGroup(string Title, int Members, ClusterLifetime Lifet
     /// <summary>The volume of each member, unless the command line gives one; null for the machine's disk.</summary>
     public VolumeModel? Volume { get; init; }
 
+    /// <summary>True if the stores stay in the page cache, whatever the machine evicts.</summary>
+    public bool PinsFiles { get; init; }
+
     /// <summary>True if each row is repeated at <see cref="ComparedRow.FixedRate"/>, for its latency.</summary>
     public bool HasFixedRates { get; init; }
 

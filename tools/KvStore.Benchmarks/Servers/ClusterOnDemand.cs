@@ -16,6 +16,8 @@ internal sealed class ClusterOnDemand(RowGroup group, string program) : IDisposa
             usesTls: group.UsesTls,
             volume: group.Volume
         );
+        if (group.PinsFiles)
+            _cluster.PinFiles();
         await group.PrepareAsync(_cluster);
         return _cluster;
     }

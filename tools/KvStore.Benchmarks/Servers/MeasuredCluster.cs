@@ -35,6 +35,7 @@ internal sealed class MeasuredCluster : IDisposable
     private readonly HttpClient _http;
     private readonly List<Volume> _volumes = [];
     private ServerProcess[] _members;
+    private PinnedFiles? _pinnedFiles;
 
     private MeasuredCluster(
         TestFolder folder,
@@ -147,6 +148,9 @@ internal sealed class MeasuredCluster : IDisposable
             throw;
         }
     }
+
+    /// <summary>Keeps the members' stores in the page cache from now on.</summary>
+    public void PinFiles() => _pinnedFiles ??= new PinnedFiles(Folder);
 
     /// <summary>
     /// Writes every key of a space once, so that reads find something and puts overwrite; the time it took.
@@ -282,13 +286,22 @@ internal sealed class MeasuredCluster : IDisposable
 
     public void Dispose()
     {
+        LogEndedMembers();
         ApiServer?.Dispose();
+        _pinnedFiles?.Dispose();
         Memory.Dispose();
         _http.Dispose();
         foreach (var member in _members)
             member.Dispose();
         UnmountVolumes();
         _folder.Dispose();
+    }
+
+    /// <summary>A member's last words are the only trace of a rare crash, so they go to the standard error.</summary>
+    private void LogEndedMembers()
+    {
+        foreach (var member in _members.Where(static member => member.WasStarted && member.Process.HasExited))
+            Console.Error.WriteLine($"{member.Name} ended with {member.Process.ExitCode}:\n{member.Process.Errors}");
     }
 
     private async Task MountVolumesAsync(VolumeModel model)
