@@ -7,7 +7,7 @@ namespace KvStore.Load.Tests;
 
 public sealed class PinnedFilesTests : IDisposable
 {
-    private const int PartKilobytes = 64;
+    private static readonly int _pageKilobytes = Environment.SystemPageSize / 1024;
 
     private readonly TestFolder _folder = new();
 
@@ -24,10 +24,10 @@ public sealed class PinnedFilesTests : IDisposable
         // As etcd does, the writer holds an exclusive flock.
         using var file = File.OpenHandle(path, FileMode.CreateNew, FileAccess.Write, FileShare.None);
 
-        RandomAccess.SetLength(file, PartKilobytes * 1024);
-        await Until.TrueAsync(() => LockedKilobytes(path) == PartKilobytes);
-        RandomAccess.SetLength(file, 2 * PartKilobytes * 1024);
-        await Until.TrueAsync(() => LockedKilobytes(path) == 2 * PartKilobytes);
+        RandomAccess.SetLength(file, _pageKilobytes * 1024);
+        await Until.TrueAsync(() => LockedKilobytes(path) == _pageKilobytes);
+        RandomAccess.SetLength(file, 2 * _pageKilobytes * 1024);
+        await Until.TrueAsync(() => LockedKilobytes(path) == 2 * _pageKilobytes);
         File.Delete(path);
         await Until.TrueAsync(() => LockedKilobytes(path) == 0);
     }

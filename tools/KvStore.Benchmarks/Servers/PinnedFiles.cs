@@ -9,6 +9,9 @@ namespace KvStore.Benchmarks;
 /// machines evict files while memory is free. etcd then reads its database back one page at a time, and stalls for
 /// seconds, as it would not elsewhere. Only root may lock more than a few megabytes. Thread-safe.
 /// </summary>
+/// <remarks>
+/// This isn't ideal: files are known by their paths, so a database that etcd replaces with a snapshot is not pinned.
+/// </remarks>
 internal sealed class PinnedFiles : IDisposable
 {
     private const int OpenReadOnlyCloseOnExec = 0x80000;
@@ -42,9 +45,17 @@ internal sealed class PinnedFiles : IDisposable
     {
         while (!_disposed.Wait(_interval))
         {
-            var files = _folder.EnumerateFiles("*", SearchOption.AllDirectories).Where(IsOfStore).ToList();
-            UnpinAllExcept(files.Select(static file => file.FullName));
-            files.ForEach(PinGrowth);
+            try
+            {
+                var files = _folder.EnumerateFiles("*", SearchOption.AllDirectories).Where(IsOfStore).ToList();
+                UnpinAllExcept(files.Select(static file => file.FullName));
+                files.ForEach(PinGrowth);
+            }
+            catch (IOException failed)
+            {
+                Console.Error.WriteLine($"the stores are no longer locked in the page cache: {failed.Message}");
+                break;
+            }
         }
 
         UnpinAllExcept([]);
@@ -63,7 +74,7 @@ internal sealed class PinnedFiles : IDisposable
         }
     }
 
-    /// <summary>Pins the whole pages that a file has gained. After a failure, the next round tries again.</summary>
+    /// <summary>Pins the whole pages that a file has gained.</summary>
     private void PinGrowth(FileInfo file)
     {
         _mappingsByPath.TryAdd(file.FullName, []);
@@ -75,16 +86,20 @@ internal sealed class PinnedFiles : IDisposable
 
         // .NET's own way to open a file takes a shared flock, which etcd's lock on its database refuses.
         var descriptor = Open(Encoding.UTF8.GetBytes(file.FullName + '\0'), OpenReadOnlyCloseOnExec);
+        // The file may have been deleted since it was listed.
+        if (descriptor < 0)
+            return;
         using var handle = new SafeFileHandle(descriptor, ownsHandle: true);
         var address = Map(address: 0, end - start, ProtectRead, MapSharedLocked, descriptor, start);
-        if (address != MapFailed)
-            mappings.Add(new Mapping(address, end - start));
+        if (address == MapFailed)
+            throw new IOException($"{Marshal.GetLastPInvokeErrorMessage()}; locking needs the capability IPC_LOCK");
+        mappings.Add(new Mapping(address, end - start));
     }
 
     [DllImport("libc", EntryPoint = "open")]
     private static extern int Open(byte[] path, int flags);
 
-    [DllImport("libc", EntryPoint = "mmap")]
+    [DllImport("libc", EntryPoint = "mmap", SetLastError = true)]
     private static extern nint Map(nint address, long bytes, int protection, int flags, int descriptor, long offset);
 
     [DllImport("libc", EntryPoint = "munmap")]
