@@ -1,5 +1,6 @@
 using KvStore.Grpc.Server;
 using KvStore.Primitives;
+using KvStore.Testing;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 
@@ -72,6 +73,28 @@ public sealed class RequestBodyTests
 
         refused.Should().BeEquivalentTo("0", "8", "13");
         _unhandled.Should().BeEmpty();
+    }
+
+    /// <summary>A write's handler does this after it has proposed the command, and must then await the reply.</summary>
+    [Fact]
+    public async Task MovingTheRequest_AfterTheServerHasResetTheStream_DoesNotThrow()
+    {
+        var moved = new TaskCompletionSource<Exception?>(TaskCreationOptions.RunContinuationsAsynchronously);
+        await using var host = await GrpcHost.StartAsync(table => table.Unary(TestMethods.Echo, (request, context) =>
+            {
+                var call = GrpcCall.Of(context);
+                var copy = request.Bytes.ToArray();
+                call.GiveUp().Invoke();
+                moved.SetResult(Record.Exception(() => call.MoveRequestTo(copy)));
+                return TestMethods.Answer();
+            }));
+        using var raw = new RawCall();
+
+        await Awaiting(() => raw.SendAsync(host.Endpoint, TestMethods.Echo.Path, RawCall.Frame([1, 2, 3])))
+            .Should()
+            .ThrowAsync<HttpRequestException>();
+
+        (await moved.Task.WaitAsync(Timeouts.Shortest)).Should().BeNull();
     }
 
     private async Task<string> StatusAsync(byte[] body, Prng prng)

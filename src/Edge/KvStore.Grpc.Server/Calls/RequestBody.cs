@@ -161,10 +161,10 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
         {
             GiveBack();
         }
-        catch (IOException)
+        catch (Exception reset) when (reset is IOException or OperationCanceledException)
         {
-            // Advancing the pipe throws if the client has reset the stream. Its flow-control window no longer matters
-            // then.
+            // Advancing the pipe throws if the client or Kestrel has reset the stream. Its flow-control window no
+            // longer matters then.
         }
     }
 
