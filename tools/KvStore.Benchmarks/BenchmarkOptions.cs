@@ -6,8 +6,6 @@ namespace KvStore.Benchmarks;
 /// <summary>The options of `bench` and `bench release`.</summary>
 internal sealed record BenchmarkOptions
 {
-    public const string ManualPage = "docs/reference/benchmarks.md";
-
     private const string Usage =
         "[compare | release --earlier PATH] --rounds N --seconds S --gigabytes N --only TEXT --etcd PATH --output FILE";
 
@@ -30,9 +28,7 @@ internal sealed record BenchmarkOptions
 
     public string ServerPath { get; init; } = Checkout.Server;
 
-    /// <summary>Only a whole comparison with the published method replaces the manual's page.</summary>
-    public string OutputPath =>
-        Output ?? Path.Combine(Checkout.Root, IsPublishedMethod ? ManualPage : ".cache/benchmarks.md");
+    public string OutputPath { get; init; } = Path.Combine(Checkout.Root, ".cache/benchmarks.md");
 
     /// <summary>The command that repeats this run.</summary>
     public string Command =>
@@ -45,16 +41,6 @@ internal sealed record BenchmarkOptions
 
     /// <summary>Null for the etcd that build.sh has fetched.</summary>
     private string? OtherPath { get; init; }
-
-    private string? Output { get; init; }
-
-    /// <summary>The fetched etcd is older than the published one, and only root can measure the reboot.</summary>
-    private bool IsPublishedMethod =>
-        this is { IsRelease: false, Only: "", Rounds: >= 3, Duration.TotalSeconds: >= 30, Gigabytes: 8 }
-        && VolumeModel.OfMembers is null
-        && Environment.IsPrivilegedProcess
-        && OtherPath is not null
-        && ServerProgram.Of(OtherPath).IsEtcd;
 
     public static BenchmarkOptions Parse(IReadOnlyList<string> arguments)
     {
@@ -72,7 +58,7 @@ internal sealed record BenchmarkOptions
                 "--only" => options with { Only = words.Text() },
                 "--etcd" or "--earlier" => options with { OtherPath = words.Text() },
                 "--server" => options with { ServerPath = words.Text() },
-                "--output" => options with { Output = words.Text() },
+                "--output" => options with { OutputPath = words.Text() },
                 _ => throw words.Unknown(Usage),
             };
         }

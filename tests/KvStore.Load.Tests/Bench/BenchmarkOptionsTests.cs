@@ -5,6 +5,6 @@ namespace KvStore.Load.Tests;
 public sealed class BenchmarkOptionsTests
 {
     [Fact]
-    public void Run_WithTheFetchedEtcd_LeavesThePublishedPageAlone() =>
-        BenchmarkOptions.Parse([]).OutputPath.Should().EndWith(".cache/benchmarks.md");
+    public void Run_WithoutAnOutputFile_LeavesThePublishedPageAlone() =>
+        BenchmarkOptions.Parse(["--etcd", "etcd"]).OutputPath.Should().EndWith(".cache/benchmarks.md");
 }

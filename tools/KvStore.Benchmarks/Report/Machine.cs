@@ -21,8 +21,8 @@ internal static class Machine
                 CultureInfo.InvariantCulture,
                 $"disk: {disk.DriveFormat}, {disk.AvailableFreeSpace >> 30} GiB free"
             );
-        if (!Environment.IsPrivilegedProcess)
-            yield return "page cache: the stores are not locked in it, because that needs root";
+        if (!MayLockMemory())
+            yield return "page cache: the stores are not locked in it, because that needs the capability IPC_LOCK";
     }
 
     /// <summary>The memory that programs can still take, with the cache that the system would give up.</summary>
@@ -40,6 +40,16 @@ internal static class Machine
     {
         var fields = File.ReadLines("/proc/stat").First().Split(' ', StringSplitOptions.RemoveEmptyEntries);
         return TimeSpan.FromMilliseconds(10 * long.Parse(fields[8], CultureInfo.InvariantCulture));
+    }
+
+    /// <summary>Root has this capability, except in most containers.</summary>
+    private static bool MayLockMemory()
+    {
+        const string Field = "CapEff:";
+        const ulong IpcLock = 1 << 14;
+        var line = File.ReadLines("/proc/self/status").First(text => text.StartsWith(Field, StringComparison.Ordinal));
+        var capabilities = ulong.Parse(line[Field.Length..], NumberStyles.HexNumber, CultureInfo.InvariantCulture);
+        return (capabilities & IpcLock) != 0;
     }
 
     private static string Processor()
