@@ -104,9 +104,10 @@ internal sealed class DiskComparison(DiskOptions options, VolumeModel volume)
             FileBytesPerByte = fileBytes / options.Members / (options.StoreMegabytes * 1e6),
         };
         Console.WriteLine($"- {DiskReport.Summary(step)}; {compactions.Failures.Count} compactions failed");
-        // The report counts the failures. Their errors go to the standard error.
-        foreach (var note in OverloadReport.Notes(result).Concat(compactions.Failures))
-            await Console.Error.WriteLineAsync(note);
+        foreach (var shortfall in OverloadReport.Shortfalls(result))
+            Console.WriteLine($"- {shortfall}");
+        foreach (var error in OverloadReport.Errors(result).Concat(compactions.Failures))
+            await Console.Error.WriteLineAsync(error);
         return step;
     }
 

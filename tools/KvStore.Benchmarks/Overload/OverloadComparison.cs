@@ -86,9 +86,10 @@ internal sealed class OverloadComparison(OverloadOptions options)
 
         Console.WriteLine(OverloadReport.Table([steps]));
         Console.WriteLine($"- compactions: {compactions.Done} done, and {compactions.Failures.Count} failed");
-        // The report counts the failures. Their errors go to the standard error.
-        foreach (var note in steps.SelectMany(OverloadReport.Notes).Concat(compactions.Failures))
-            await Console.Error.WriteLineAsync(note);
+        foreach (var shortfall in steps.SelectMany(OverloadReport.Shortfalls))
+            Console.WriteLine($"- {shortfall}");
+        foreach (var error in steps.SelectMany(OverloadReport.Errors).Concat(compactions.Failures))
+            await Console.Error.WriteLineAsync(error);
         foreach (var (name, step) in steps)
         {
             var quiet = await quietRuns[step];

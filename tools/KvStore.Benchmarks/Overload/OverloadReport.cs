@@ -58,20 +58,25 @@ internal static class OverloadReport
     }
 
     /// <summary>Why a step's rate was not offered, why its puts failed, and why its connections ended.</summary>
-    public static IEnumerable<string> Notes(StepResult result)
-    {
-        var step = result.Step;
-        if (!step.WasOffered)
-        {
-            var cause = result.IsGeneratorBehind ? "THE GENERATOR FELL BEHIND" : "the members held the puts back";
-            yield return Invariant(
-                $"{result.Name}: only {result.OfferedShare:P1} of the rate was offered: {cause} (the connections waited for the members {result.HeldBackShare:P0} of the time)"
-            );
-        }
+    public static IEnumerable<string> Notes(StepResult result) => Shortfalls(result).Concat(Errors(result));
 
-        foreach (var failure in step.Failures)
+    /// <summary>Why a step's rate was not offered. A reader needs this to judge the step's figures.</summary>
+    public static IEnumerable<string> Shortfalls(StepResult result)
+    {
+        if (result.Step.WasOffered)
+            yield break;
+        var cause = result.IsGeneratorBehind ? "THE GENERATOR FELL BEHIND" : "the members held the puts back";
+        yield return Invariant(
+            $"{result.Name}: only {result.OfferedShare:P1} of the rate was offered: {cause} (the connections waited for the members {result.HeldBackShare:P0} of the time)"
+        );
+    }
+
+    /// <summary>The raw errors of a step's puts and connections. A report only counts them.</summary>
+    public static IEnumerable<string> Errors(StepResult result)
+    {
+        foreach (var failure in result.Step.Failures)
             yield return $"{result.Name}: puts failed: {Counted(failure)}";
-        foreach (var close in step.Closes)
+        foreach (var close in result.Step.Closes)
             yield return $"{result.Name}: connections ended: {Counted(close)}";
     }
 
