@@ -1,110 +1,53 @@
-using System.Diagnostics;
-using System.Globalization;
-using System.Text;
-using System.Text.Json;
 using KvStore.Load;
-using KvStore.Primitives;
 
 namespace KvStore.Benchmarks;
 
 /// <summary>What the store costs under a real kube-apiserver.</summary>
 internal static class KubernetesRows
 {
-    private const string ConfigMaps = "/api/v1/namespaces/default/configmaps";
-    private const int Objects = 10_000;
-    private const int Creators = 50;
-    private const int Lists = 3;
+    private const string Method =
+        "kube-apiserver 1.34 keeps 10,000 config maps of 4 KiB in three members with mutual TLS. "
+        + "The maps were written twice in random order, and compacted. "
+        + "Beside each load, a client overwrites up to 50 other keys a second, and compacts every 10 s. "
+        + "kube-apiserver takes most of the machine itself, so look at CPU and memory, which are the store's alone. "
+        + "The feature `ListFromCacheSnapshot` is off, so that the pages of a list come from the store.";
 
-    /// <summary>In Base64, these are 4 KiB.</summary>
-    private const int RandomBytes = 3072;
+    private static readonly KeySpace _others = new()
+    {
+        Prefix = "others/",
+        Count = 1000,
+        ValueBytes = 4096,
+    };
 
-    public static RowGroup All() =>
-        new(
-            "Kubernetes",
-            Members: 3,
-            ClusterLifetime.Round,
-            [
-                new Row("kube-apiserver creates 10,000 config maps of 4 KiB, 50 clients", Unit.PerSecond, CreateAsync),
-                new Row("kube-apiserver lists them, in pages of 500", Unit.Milliseconds, ListAsync),
-            ]
-        )
+    public static RowGroup All()
+    {
+        Row[] rows =
+        [
+            Calls("kube-apiserver updates maps, 50 clients", clients: 50, static maps => maps.Updates),
+            Calls("kube-apiserver lists in pages of 500 maps, 2 clients", clients: 2, static maps => maps.Pages),
+        ];
+        return new RowGroup("Kubernetes", Members: 3, ClusterLifetime.Row, rows)
         {
+            Method = Method,
             UsesTls = true,
             PinsFiles = true,
-            Method =
-                "kube-apiserver 1.34 stores its data in three new members with mutual TLS. It takes most of the machine itself, so look at CPU and memory, "
-                + "which are the store's alone. The feature `ListFromCacheSnapshot` is off, so that the pages of a list come from the store.",
-            PrepareAsync = async cluster => cluster.ApiServer = await ApiServer.StartAsync(cluster),
+            HasFixedRates = true,
+            PrepareAsync = PrepareAsync,
         };
-
-    private static async Task<Measurement> CreateAsync(RowRun run)
-    {
-        var http = run.Cluster.ApiServer!.Http;
-        var cpu = new CpuMeter(run.Cluster);
-        var tally = new Tally(TimeProvider.System);
-        cpu.Note(begins: true);
-        tally.Begin();
-        await Parallel.ForAsync(
-            0,
-            Objects,
-            new ParallelOptions { MaxDegreeOfParallelism = Creators },
-            async (number, token) =>
-            {
-                var started = Stopwatch.GetTimestamp();
-                using var body = new StringContent(ConfigMap(number), Encoding.UTF8, "application/json");
-                using var created = await http.PostAsync(new Uri(ConfigMaps, UriKind.Relative), body, token);
-                created.EnsureSuccessStatusCode();
-                tally.Succeeded(started, bytes: 0);
-            }
-        );
-        tally.End();
-        cpu.Note(begins: false);
-        var result = tally.Result("create");
-        return ClusterLoad.Of(result, cpu, run);
     }
 
-    private static string ConfigMap(int number)
+    private static async Task PrepareAsync(MeasuredCluster cluster)
     {
-        var bytes = new byte[RandomBytes];
-        new Prng((ulong)number + 1).Fill(bytes);
-        return string.Create(
-            CultureInfo.InvariantCulture,
-            $$"""{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"map-{{number}}"},"data":{"text":"{{Convert.ToBase64String(bytes)}}"} }"""
-        );
+        // The client beside the load compacts in kube-apiserver's place.
+        cluster.ApiServer = await ApiServer.StartAsync(cluster, "--etcd-compaction-interval=0");
+        await new ConfigMaps(cluster.ApiServer.Http).FillAsync();
+        await StoreAging.FillAsync(cluster, _others, overwrittenShare: 1);
     }
 
-    private static async Task<Measurement> ListAsync(RowRun run)
-    {
-        await run.Cluster.SettleAsync();
-        var cpu = new CpuMeter(run.Cluster);
-        cpu.Note(begins: true);
-        var started = Stopwatch.GetTimestamp();
-        var missing = 0;
-        for (var list = 0; list < Lists; list++)
-            missing += Math.Abs(Objects - await CountAsync(run.Cluster.ApiServer!.Http));
-        var took = Stopwatch.GetElapsedTime(started);
-        cpu.Note(begins: false);
-        return new Measurement
+    private static Row Calls(string name, int clients, Func<ConfigMaps, IWorkload> load) =>
+        new(name, Unit.PerSecond, run =>
         {
-            Figure = took.TotalMilliseconds / Lists,
-            CpuMicros = cpu.MicrosFor(Lists),
-            Failures = missing,
-        }.WithPeaksOf(run.Cluster);
-    }
-
-    private static async Task<int> CountAsync(HttpClient http)
-    {
-        var count = 0;
-        var next = "";
-        do
-        {
-            var address = new Uri($"{ConfigMaps}?limit=500&continue={Uri.EscapeDataString(next)}", UriKind.Relative);
-            using var page = JsonDocument.Parse(await http.GetByteArrayAsync(address));
-            count += page.RootElement.GetProperty("items").GetArrayLength();
-            next = page.RootElement.GetProperty("metadata").TryGetProperty("continue", out var token)
-                ? token.GetString()!
-                : "";
-        } while (next.Length > 0);
-        return count;
-    }
+            var maps = new ConfigMaps(run.Cluster.ApiServer!.Http);
+            return StoreAging.BesideUseAsync(run, _others, () => ClusterLoad.RateAsync(run, _ => load(maps), clients));
+        });
 }
