@@ -12,6 +12,8 @@ internal sealed class Comparison(BenchmarkOptions options)
     /// <summary>The exit code: 1 if a side has lost a round.</summary>
     public async Task<int> RunAsync(IEnumerable<RowGroup> groups)
     {
+        // A page that cannot be written must end the run before anything is measured.
+        await File.AppendAllTextAsync(options.OutputPath, "");
         foreach (var group in groups)
         {
             var rows = group.Rows.Where(row => IsWanted(group, row)).ToList();

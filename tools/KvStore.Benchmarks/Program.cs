@@ -17,7 +17,8 @@ try
         _ => await CompareAsync(BenchmarkOptions.Parse(words)),
     };
 }
-catch (Exception wrong) when (wrong is ArgumentException or InvalidOperationException or FileNotFoundException)
+catch (Exception wrong)
+    when (wrong is ArgumentException or InvalidOperationException or IOException or UnauthorizedAccessException)
 {
     await Console.Error.WriteLineAsync(wrong.Message);
     return 2;
