@@ -18,6 +18,12 @@ public sealed class StorageException : Exception
         : base(message, inner) => Failure = failure;
 
     public StorageFailure Failure { get; }
+
+    /// <summary>
+    /// True if a start failed because the member's store is damaged, while its log and its catalog of stores are sound.
+    /// Another member's store can then replace the damaged one. A store that is missing as a whole is not damaged.
+    /// </summary>
+    public bool IsStoreDamage { get; init; }
 }
 
 public enum StorageFailure
