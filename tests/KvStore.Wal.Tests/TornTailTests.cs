@@ -11,24 +11,19 @@ public sealed class TornTailTests
     private readonly LogFixture _fixture = new();
 
     /// <summary>
-    /// D1: the last record is truncated or zeroed from each byte on in turn. All earlier records, which were
+    /// D1: the last record is zeroed from each byte on in turn. All earlier records, which were
     /// acknowledged, must survive.
     /// </summary>
     [Theory]
-    [InlineData(true, 10)]
-    [InlineData(false, 10)]
-    [InlineData(true, 1500)]
-    [InlineData(false, 1500)]
-    public void LastRecord_CutOrZeroedAtAnyByte_BootsWithEverythingBefore(bool cut, int lastBytes)
+    [InlineData(10)]
+    [InlineData(1500)]
+    public void LastRecord_ZeroedFromAnyByte_BootsWithEverythingBefore(int lastBytes)
     {
         var (acknowledged, all, path, start, end) = LogWithLastRecord(lastBytes);
         for (var from = start; from < end; from++)
         {
             var content = all.ToArray();
-            if (cut)
-                content = content[..from];
-            else
-                content.AsSpan(from, end - from).Clear();
+            content.AsSpan(from, end - from).Clear();
             _fixture.Disk.WriteAll(path, content);
             var recovered = _fixture.Recover();
             WriteAheadLogTests.AssertSame(acknowledged, recovered.Entries);

@@ -26,7 +26,7 @@ public sealed class WriteAheadLogTests
         _fixture.Open().Dispose();
         var held = WriteAheadLog.Hold(_fixture.Disk, LogFixture.Directory);
         var options = _fixture.Options with { SegmentBytes = 1 };
-        Invoking(() => WriteAheadLog.Open(_fixture.Disk, LogFixture.Directory, options, NoTrace.Instance, out _, held))
+        Invoking(() => WriteAheadLog.Read(_fixture.Disk, LogFixture.Directory, options, NoTrace.Instance, held, out _))
             .Should()
             .Throw<Exception>();
         using var again = WriteAheadLog.Hold(_fixture.Disk, LogFixture.Directory);

@@ -55,12 +55,12 @@ public sealed class MvccStore
     /// <summary>
     /// Reads the metadata of a store and builds the index. The caller still has to close the ordered store.
     /// </summary>
-    public static MvccStore Open(IOrderedStore store, MvccOptions options, ITraceSink trace)
-    {
-        var slabs = new IndexSlabs();
-        var loaded = new StoreLoading(store, slabs).Load();
-        return new MvccStore(store, new StoreState(store, slabs, loaded), options, trace);
-    }
+    public static MvccStore Open(IOrderedStore store, MvccOptions options, ITraceSink trace) =>
+        Open(store, new LoadedIndex(store), options, trace);
+
+    /// <summary>Continues with an index that was built from another opening of the same, unchanged store.</summary>
+    public static MvccStore Open(IOrderedStore store, LoadedIndex index, MvccOptions options, ITraceSink trace) =>
+        new(store, new StoreState(store, index.Slabs, index.State), options, trace);
 
     /// <summary>Opens a view of the latest published state. Any thread.</summary>
     public MvccView OpenView() => new(_state.Slabs, _store, _frequent, _state.Versions.Hold());

@@ -98,11 +98,15 @@ internal sealed class StoreCatalog
     public static string FileOf(string directory) => directory + "/" + FileName;
 
     /// <summary>The path of the member's store, or null if there is no catalog. Changes nothing.</summary>
-    public static string? Find(IFileSystem files, IOrderedStoreProvider stores, string directory)
+    public static string? Find(IFileSystem files, IOrderedStoreProvider stores, string directory) =>
+        Read(files, stores, directory) is { WasEmpty: false } catalog ? catalog.Current : null;
+
+    /// <summary>Reads the catalog, only to look at it. Unlike <see cref="Open"/>, this changes nothing.</summary>
+    public static StoreCatalog Read(IFileSystem files, IOrderedStoreProvider stores, string directory)
     {
         var catalog = new StoreCatalog(files, stores, directory);
         catalog.Load();
-        return catalog.WasEmpty ? null : catalog.Current;
+        return catalog;
     }
 
     /// <summary>Returns a path for a new store. The store is marked for removal until it is adopted.</summary>

@@ -107,6 +107,15 @@ public interface IOrderedStoreProvider
     /// </summary>
     IOrderedStore OpenLike(string directory, string model) => Open(directory);
 
+    /// <summary>
+    /// Opens the store in a directory without changing, creating or locking any file. Null if there is no store, or its
+    /// creation was never finished. The default suits providers whose <see cref="Open"/> changes nothing.
+    /// </summary>
+    IOrderedStore? OpenForReading(string directory) => Open(directory);
+
+    /// <summary>The path of the file that lists the files of a store, for messages about damage.</summary>
+    string ManifestOf(string directory) => directory;
+
     /// <summary>Removes a store and its directory. The store must be closed.</summary>
     void Destroy(string directory);
 }

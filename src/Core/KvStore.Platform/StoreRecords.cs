@@ -1,6 +1,6 @@
 namespace KvStore.Platform;
 
-/// <summary>Copies a store record by record.</summary>
+/// <summary>Copies or reads a store record by record.</summary>
 public static class StoreRecords
 {
     /// <summary>
@@ -31,6 +31,14 @@ public static class StoreRecords
 
         Write(copy, batch);
         copy.Flush();
+    }
+
+    /// <summary>Reads the records of a range, so that damage in them throws. The bounds are those of a scan.</summary>
+    public static void Read(IOrderedStore store, ReadOnlySpan<byte> fromInclusive, ReadOnlySpan<byte> toExclusive)
+    {
+        using var scan = store.Scan(fromInclusive, toExclusive);
+        while (scan.MoveNext())
+            _ = scan.Value;
     }
 
     private static void Write(IOrderedStore store, StoreBatch batch)

@@ -4,14 +4,15 @@ using KvStore.Primitives;
 namespace KvStore.Wal;
 
 /// <summary>
-/// Reads an existing log, repairs its end and finds where writing continues. It changes nothing on disk until the log
-/// is checked, so a refused log can still be examined. Segments before the snapshot mark, kept for lagging members, are
-/// not read.
+/// Reads an existing log, and later repairs its end. Reading changes nothing on disk, so a refused log can still be
+/// examined (DAMAGE-2). Segments before the snapshot mark, kept for lagging members, are not read.
 /// </summary>
 internal sealed class LogOpening
 {
     /// <summary>Usually enough for the three records with which a segment begins.</summary>
     private const int HeadBytes = 4096;
+
+    private const int ChunkBytes = 1 << 20;
 
     private readonly LogDirectory _directory;
     private readonly WalOptions _options;
@@ -19,6 +20,7 @@ internal sealed class LogOpening
     private readonly List<SegmentName> _stale = [];
     private SegmentTail _tail;
     private long _provenEnd;
+    private StorageException? _lostEnd;
 
     public LogOpening(LogDirectory directory, WalOptions options)
     {
@@ -28,9 +30,6 @@ internal sealed class LogOpening
     }
 
     public List<SegmentExtent> Segments { get; } = [];
-
-    /// <summary>Null until the last segment is read.</summary>
-    public IFile? LastFile { get; private set; }
 
     /// <summary>True if the last segment is sealed: writing continues in a new one.</summary>
     public bool IsSealed => _replay.IsSealed;
@@ -45,7 +44,8 @@ internal sealed class LogOpening
 
     public uint LastChecksum { get; private set; }
 
-    public WalRecovery Run(List<SegmentName> names)
+    /// <summary>Reads and checks the segments. <paramref name="marked"/> is the one that the marker names.</summary>
+    public WalRecovery Read(List<SegmentName> names, SegmentName? marked)
     {
         names = NewestRun(names);
         var kept = CountKept(names);
@@ -55,18 +55,37 @@ internal sealed class LogOpening
             _stale.AddRange(names[..kept]);
         else
             Measure(names[..kept]);
-        ReadAll(names[kept..]);
+        for (var i = kept; i < names.Count; i++)
+            ReadOne(names[i], isFirst: i == kept, isLast: i == names.Count - 1, marked);
+        if (_lostEnd is not null && !_options.AcceptsLostEnd)
+            throw _lostEnd;
         var recovery = _replay.Finish(_directory, Segments, _tail.TornBytes);
         if (_options.Identity is { } expected && expected != recovery.Identity)
             throw new StorageException(
                 StorageFailure.Corrupt,
                 $"the log belongs to {recovery.Identity}, not to {expected}"
             );
+        return recovery with { LostEnd = _lostEnd?.Message };
+    }
+
+    /// <summary>Removes needless files and makes the log's end durable. Returns the last segment, open.</summary>
+    public IFile Repair()
+    {
         foreach (var name in _stale)
             _directory.Remove(name);
         _directory.Sync();
-        MakeEndDurable(LastFile!);
-        return recovery;
+        var file = _directory.Open(Segments[^1].Name);
+        try
+        {
+            MakeEndDurable(file);
+            _directory.Marker.MoveTo(Segments[^1].Name);
+            return file;
+        }
+        catch
+        {
+            file.Dispose();
+            throw;
+        }
     }
 
     // Returns the newest consecutively numbered segments, and lists older ones for deletion: a crash while removing old
@@ -114,31 +133,9 @@ internal sealed class LogOpening
         }
     }
 
-    private void ReadAll(List<SegmentName> names)
+    private void ReadOne(SegmentName name, bool isFirst, bool isLast, SegmentName? marked)
     {
-        for (var i = 0; i < names.Count; i++)
-        {
-            var isLast = i == names.Count - 1;
-            var file = _directory.Open(names[i]);
-            try
-            {
-                ReadOne(file, names[i], isFirst: i == 0, isLast);
-            }
-            catch
-            {
-                file.Dispose();
-                throw;
-            }
-
-            if (isLast)
-                LastFile = file;
-            else
-                file.Dispose();
-        }
-    }
-
-    private void ReadOne(IFile file, SegmentName name, bool isFirst, bool isLast)
-    {
+        using var file = _directory.OpenForReading(name);
         var reader = new SegmentReader(file, name.Sequence);
         var path = _directory.PathOf(name);
         _replay.Read(reader, name, path);
@@ -148,25 +145,66 @@ internal sealed class LogOpening
             throw WalErrors.Damaged(path, reader.NextOffset, "no valid record follows, but there is a later segment");
         if (!_replay.IsSealed)
             _tail = SegmentTail.Inspect(reader);
-        if (_tail.Damage is not null)
+        if (_tail.Damage is not null && !(_options.MayGrow && HasGrown(file, name, reader)))
             throw WalErrors.Damaged(path, _tail.DamageOffset, _tail.Damage);
+        if (isLast)
+            _lostEnd = FindLostEnd(reader, name, marked);
         Segments.Add(new SegmentExtent(name, reader.FileLength));
         EndOffset = reader.NextOffset;
         LastChecksum = reader.LastChecksum;
         _provenEnd = reader.DurableBefore;
     }
 
+    // True if a new read finds the chain of records continued. The reader has then seen a write in progress.
+    private static bool HasGrown(IFile file, SegmentName name, SegmentReader earlier)
+    {
+        var reader = new SegmentReader(file, name.Sequence) { NextOffset = earlier.NextOffset };
+        return reader.MoveNext() && reader.ChecksumBefore == earlier.LastChecksum;
+    }
+
+    // Looks for proof that the log once went on after the records of its last segment (WAL-6).
+    private StorageException? FindLostEnd(SegmentReader last, SegmentName name, SegmentName? marked)
+    {
+        if (marked is { } newest && newest.Sequence > name.Sequence)
+            return WalErrors.Damaged(_directory.PathOf(newest), 0, "the newest segment is missing");
+        if (IsSealed || last.FileLength >= _options.SegmentBytes)
+            return null;
+        // If unused space follows the last record, the file has lost only unused space.
+        if (_tail.TornBytes == 0 && last.FileLength - last.NextOffset >= RecordFrame.HeaderBytes)
+            return null;
+        if (marked != name && MayBeShortenedByEarlierRelease(last))
+            return null;
+        return WalErrors.Damaged(
+            _directory.PathOf(name),
+            last.FileLength,
+            $"the newest segment ends here, but it had {_options.SegmentBytes} bytes, so synced records may be lost"
+        );
+    }
+
+    // Releases without the marker shortened an unsealed segment in two ways, and a crash or a full disk could leave it
+    // so. They cut a torn tail off after the last valid record. And they cut the file after its seal before they synced
+    // the seal, whose last eight bytes are its type and zeros, or were never written.
+    private static bool MayBeShortenedByEarlierRelease(SegmentReader last)
+    {
+        if (last.FileLength == last.NextOffset)
+            return true;
+        if (last.FileLength % RecordFrame.Alignment != 0)
+            return false;
+        var end = last.Bytes(last.FileLength - RecordFrame.Alignment, RecordFrame.Alignment);
+        return end[0] is 0 or (byte)RecordType.Seal && !end[1..].ContainsAnyExcept((byte)0);
+    }
+
     // Rewrites the records that are not known to be synced, so that the next sync covers them: a kill or a failed sync
-    // may have left them only in the page cache (D3). A torn tail is cut off and reads as zeros again.
+    // may have left them only in the page cache (D3). A torn tail is overwritten with zeros, not cut off (WAL-6).
     private void MakeEndDurable(IFile file)
     {
         var window = new FileWindow(file);
-        const int ChunkBytes = 1 << 20;
         var end = Math.Min(EndOffset, window.Length);
         for (var offset = _provenEnd; offset < end; offset += ChunkBytes)
             file.WriteAt(offset, window.At(offset, (int)Math.Min(ChunkBytes, end - offset)));
-        if (_tail.TornBytes > 0)
-            file.Truncate(EndOffset);
+        var zeros = new byte[Math.Min(ChunkBytes, _tail.TornBytes)];
+        for (var done = 0L; done < _tail.TornBytes; done += ChunkBytes)
+            file.WriteAt(EndOffset + done, zeros.AsSpan(0, (int)Math.Min(ChunkBytes, _tail.TornBytes - done)));
         if (!IsSealed && file.Length < _options.SegmentBytes)
             file.Preallocate(_options.SegmentBytes);
         file.Sync();

@@ -75,6 +75,7 @@ internal sealed class Replay(long loadedBytesMax)
         if (_firstOnDisk > Snapshot.Index.Next)
             throw Damaged(
                 $"the entries {Snapshot.Index.Next} to {_firstOnDisk.Previous} are missing: the log starts after {Snapshot.Index}"
+                    + MissingBefore(directory, segments[0].Name)
             );
         DropUpTo(Snapshot.Index);
         var last = LogIndex.Max(Last, Snapshot.Index);
@@ -94,6 +95,9 @@ internal sealed class Replay(long loadedBytesMax)
             RepairedBytes = repairedBytes,
         };
     }
+
+    private static string MissingBefore(LogDirectory directory, SegmentName oldest) =>
+        oldest.Sequence > 1 ? $", and lacks {directory.PathOfMissing(oldest.Sequence - 1)}" : "";
 
     // Builds the list of all terms: the snapshot mark supplies those up to its index, and the entry records the later
     // ones. The mark may list terms of segments that no longer exist.

@@ -39,6 +39,17 @@ public sealed record WalOptions
     /// </summary>
     public long LoadedBytesMax { get; init; } = long.MaxValue;
 
+    /// <summary>
+    /// If true, a log whose newest segment is cut or missing is opened with the records that remain. Only for an
+    /// operator who accepts the loss of acknowledged writes.
+    /// </summary>
+    public bool AcceptsLostEnd { get; init; }
+
+    /// <summary>
+    /// True if another process may append while the log is read. Such a log must never be opened for writing.
+    /// </summary>
+    public bool MayGrow { get; init; }
+
     internal void Validate()
     {
         Check.That(

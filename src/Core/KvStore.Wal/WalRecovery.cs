@@ -36,6 +36,11 @@ public sealed record WalRecovery
     /// The number of bytes of unacknowledged records removed from the end. Zero if the end was clean.
     /// </summary>
     public required long RepairedBytes { get; init; }
+
+    /// <summary>
+    /// Says how the log has lost its end, or is null. Set only with <see cref="WalOptions.AcceptsLostEnd"/>.
+    /// </summary>
+    public string? LostEnd { get; init; }
 }
 
 /// <summary>

@@ -14,7 +14,9 @@ namespace KvStore.Wal;
 /// reads the log again at its next start. WAL-3: a segment is sealed and synced before the next one starts, so only the
 /// last segment can have a torn end. WAL-4: every segment starts with the hard state and the mark, so that older
 /// segments can be removed. WAL-5: a damaged record that was synced is refused: by the start, or by the read that meets
-/// it.</para>
+/// it. WAL-6: an unsealed segment is never shortened, and <see cref="NewestMarker"/> names the newest segment. So a
+/// newest segment that is cut or missing is refused, too (DAMAGE-1). WAL-7: nothing on disk changes before
+/// <see cref="BeginWriting"/> (DAMAGE-2).</para>
 /// <para>One thread (the Log lane). <see cref="RecordFrame"/> shows the format; <see cref="SegmentTail"/> explains how
 /// a torn end is handled.</para>
 /// </remarks>
@@ -29,13 +31,15 @@ public sealed class WriteAheadLog : IDisposable
     private readonly LogDirectory _directory;
     private readonly WalOptions _options;
     private readonly ITraceSink _trace;
-    private readonly IDisposable _lock;
+    private readonly IDisposable? _lock;
     private readonly WalIdentity _identity;
     private readonly List<SegmentExtent> _segments;
     private readonly RecordBuffer _buffer = new();
     private readonly TermRuns _terms;
     private readonly EntryLocations _locations;
     private readonly EntryReader _reader;
+    private readonly long _tornBytes;
+    private LogOpening? _opening;
     private IFile? _file;
     private HardState _hardState;
     private LogMark _mark;
@@ -55,7 +59,7 @@ public sealed class WriteAheadLog : IDisposable
         LogDirectory directory,
         WalOptions options,
         ITraceSink trace,
-        IDisposable directoryLock,
+        IDisposable? directoryLock,
         WalRecovery recovered,
         LogOpening? opening
     )
@@ -65,6 +69,8 @@ public sealed class WriteAheadLog : IDisposable
         _trace = trace;
         _lock = directoryLock;
         _identity = recovered.Identity;
+        _opening = opening;
+        _tornBytes = recovered.RepairedBytes;
         _segments = opening?.Segments ?? [];
         _hardState = recovered.HardState;
         _mark = opening?.Mark ?? LogMark.None;
@@ -74,6 +80,7 @@ public sealed class WriteAheadLog : IDisposable
         LastIndex = recovered.Start.Index + (ulong)recovered.Entries.Count;
         if (opening is null)
             _terms.StartAfter(LogIndex.Zero, Term.Zero);
+        CountBytes();
     }
 
     /// <summary>
@@ -89,12 +96,22 @@ public sealed class WriteAheadLog : IDisposable
 
     public LogIndex LastIndex { get; private set; }
 
+    /// <summary>The path of the last segment, or of the directory if the log has no segment yet.</summary>
+    public string LastSegment => _segments.Count > 0 ? _directory.PathOf(_segments[^1].Name) : _directory.Path;
+
     /// <summary>The size of all segments in bytes, including preallocated space.</summary>
     public long BytesOnDisk { get; private set; }
 
     /// <summary>True if the directory contains a log, even a damaged one.</summary>
     public static bool Exists(IFileSystem fileSystem, string directory) =>
         new LogDirectory(fileSystem, directory).List().Count > 0;
+
+    /// <summary>The path of the newest segment that the directory has had, or null if that is unknown.</summary>
+    public static string? NewestSegmentOf(IFileSystem fileSystem, string directory)
+    {
+        var files = new LogDirectory(fileSystem, directory);
+        return files.Marker.Read() is { } newest ? files.PathOf(newest) : null;
+    }
 
     /// <summary>
     /// Locks the log of a directory against other processes until the result is disposed. Throws
@@ -104,8 +121,7 @@ public sealed class WriteAheadLog : IDisposable
         new LogDirectory(fileSystem, directory).Lock();
 
     /// <summary>
-    /// Opens the log of a directory, or creates one if there is none. Repairs a torn end; refuses a damaged log. The
-    /// log takes over <paramref name="held"/>, a lock from <see cref="Hold"/>, and releases it if opening fails.
+    /// Opens the log of a directory, or creates one if there is none. Repairs a torn end; refuses a damaged log.
     /// <paramref name="trace"/> gets events such as repairs and new segments.
     /// </summary>
     public static WriteAheadLog Open(
@@ -113,85 +129,108 @@ public sealed class WriteAheadLog : IDisposable
         string directory,
         WalOptions options,
         ITraceSink trace,
-        out WalRecovery recovered,
-        IDisposable? held = null
+        out WalRecovery recovered
     )
     {
         ArgumentNullException.ThrowIfNull(fileSystem);
-        ArgumentNullException.ThrowIfNull(options);
         var files = new LogDirectory(fileSystem, directory);
-        var directoryLock = held;
-        LogOpening? opening = null;
+        files.Ensure();
+        var log = Read(fileSystem, directory, options, trace, files.Lock(), out recovered);
         try
         {
-            options.Validate();
-            files.Ensure();
-            directoryLock ??= files.Lock();
-            files.RemoveUnfinished();
-            var names = files.List();
-            if (names.Count == 0)
-                return Make(files, options, trace, directoryLock, directory, out recovered);
-            opening = new LogOpening(files, options);
-            recovered = opening.Run(names);
-            return Continue(files, options, trace, directoryLock, opening, recovered);
+            log.BeginWriting();
+            return log;
         }
         catch
         {
-            opening?.LastFile?.Dispose();
-            directoryLock?.Dispose();
+            log.Dispose();
             throw;
         }
     }
 
-    private static WriteAheadLog Make(
-        LogDirectory files,
+    /// <summary>
+    /// Reads and checks the log of a directory as <see cref="Open"/> does, but changes nothing. The log takes over
+    /// <paramref name="held"/>, a lock from <see cref="Hold"/>, and releases it if reading fails. Without a lock, the
+    /// log can only be read.
+    /// </summary>
+    public static WriteAheadLog Read(
+        IFileSystem fileSystem,
+        string directory,
         WalOptions options,
         ITraceSink trace,
-        IDisposable directoryLock,
-        string directory,
+        IDisposable? held,
         out WalRecovery recovered
     )
     {
-        var identity = options.Identity
-            ?? throw new StorageException(StorageFailure.NotFound, $"there is no log in {directory}");
-        recovered = new WalRecovery
+        ArgumentNullException.ThrowIfNull(options);
+        try
         {
-            Identity = identity,
+            options.Validate();
+            var files = new LogDirectory(fileSystem, directory);
+            // Read the marker before the list of segments, because a running member changes them in the other order.
+            var marked = files.Marker.Read();
+            var names = files.List();
+            var opening = names.Count > 0 ? new LogOpening(files, options) : null;
+            recovered = opening?.Read(names, marked) ?? OfNewLog(directory, options);
+            return new WriteAheadLog(files, options, trace, held, recovered, opening);
+        }
+        catch
+        {
+            held?.Dispose();
+            throw;
+        }
+    }
+
+    private static WalRecovery OfNewLog(string directory, WalOptions options) =>
+        new()
+        {
+            Identity = options.Identity
+                ?? throw new StorageException(StorageFailure.NotFound, $"there is no log in {directory}"),
             HardState = default,
             Start = WalSnapshot.None,
             Entries = [],
             WasEmpty = true,
             RepairedBytes = 0,
         };
-        var log = new WriteAheadLog(files, options, trace, directoryLock, recovered, opening: null);
-        log.BeginSegment(sequence: 1);
-        return log;
-    }
 
-    private static WriteAheadLog Continue(
-        LogDirectory files,
-        WalOptions options,
-        ITraceSink trace,
-        IDisposable directoryLock,
-        LogOpening opening,
-        WalRecovery recovered
-    )
+    /// <summary>
+    /// Creates or repairs the files of a log from <see cref="Read"/>. Call this once, before the first change.
+    /// </summary>
+    public void BeginWriting()
     {
-        var log = new WriteAheadLog(files, options, trace, directoryLock, recovered, opening);
-        var last = opening.Segments[^1];
-        log._buffer.StartAt(last.Name.Sequence, opening.EndOffset, opening.LastChecksum);
-        log._syncedEnd = opening.EndOffset;
-        log.CountBytes();
-        if (recovered.RepairedBytes > 0)
-            trace.Emit(new TraceEvent(TraceKind.WalTailRepaired, (ulong)recovered.RepairedBytes));
-        log._file = opening.LastFile;
-        if (opening.IsSealed)
+        MustBeUsable();
+        Check.That(_lock is not null && _file is null, "only a locked log is opened for writing, and only once");
+        _failed = true;
+        _directory.RemoveUnfinished();
+        if (_opening is null)
         {
-            log._file!.Dispose();
-            log.BeginSegment(last.Name.Sequence + 1);
+            // The marker of a log that was deleted by hand must not speak for the new log.
+            _directory.Marker.Remove();
+            BeginSegment(sequence: 1);
+        }
+        else
+        {
+            Continue(_opening);
         }
 
-        return log;
+        _opening = null;
+        _failed = false;
+    }
+
+    private void Continue(LogOpening opening)
+    {
+        _file = opening.Repair();
+        var sequence = _segments[^1].Name.Sequence;
+        _buffer.StartAt(sequence, opening.EndOffset, opening.LastChecksum);
+        _syncedEnd = opening.EndOffset;
+        CountBytes();
+        if (_tornBytes > 0)
+            _trace.Emit(new TraceEvent(TraceKind.WalTailRepaired, (ulong)_tornBytes));
+        if (!opening.IsSealed)
+            return;
+        _file.Dispose();
+        _file = null;
+        BeginSegment(sequence + 1);
     }
 
     /// <summary>
@@ -376,13 +415,14 @@ public sealed class WriteAheadLog : IDisposable
 
         _closed = true;
         _file?.Dispose();
-        _lock.Dispose();
+        _lock?.Dispose();
     }
 
     // Starts a new segment if the next record and the seal do not fit. An oversized record gets a larger segment of its
     // own.
     private void MakeRoom(long recordBytes)
     {
+        Check.That(_file is not null, "a log is changed only after BeginWriting");
         var limit = _options.SegmentBytes - RecordBuffer.SealSize;
         if (_buffer.EndOffset + recordBytes > limit && _buffer.EndOffset > _headEnd)
         {
@@ -402,8 +442,10 @@ public sealed class WriteAheadLog : IDisposable
         _buffer.AddSeal(_syncedEnd);
         _failed = true;
         WriteBuffer();
-        _file!.Truncate(_buffer.EndOffset);
-        _file.Sync();
+        // Sync the seal first, so that no crash leaves a short segment without its seal (WAL-6). A crash may undo the
+        // truncation, which only frees unused space.
+        _file!.Sync();
+        _file.Truncate(_buffer.EndOffset);
         _failed = false;
         _segments[^1] = _segments[^1] with { Bytes = _buffer.EndOffset };
         _file.Dispose();

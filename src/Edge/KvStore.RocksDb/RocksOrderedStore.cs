@@ -132,14 +132,27 @@ public sealed class RocksOrderedStore : IOrderedStore
     /// Opens a store for reads only, without changing, creating or locking any file. Null if the directory has no
     /// store.
     /// </summary>
-    public static RocksOrderedStore? OpenForReading(string directory)
+    public static RocksOrderedStore? OpenForReading(string directory) =>
+        OpenForReading(directory, new RocksStoreOptions());
+
+    internal static RocksOrderedStore? OpenForReading(string directory, RocksStoreOptions options)
     {
+        directory = options.Pins.Resolve(directory);
         if (!Directory.Exists(directory))
             return null;
         StoreDirectory.Prepare(directory);
-        return File.Exists(Path.Combine(directory, "CURRENT"))
-            ? Open(directory, new RocksStoreOptions { Compression = RocksCompression.None }, isReadOnly: true)
-            : null;
+        if (!File.Exists(Path.Combine(directory, "CURRENT")))
+            return null;
+        try
+        {
+            return Open(directory, options with { Compression = RocksCompression.None }, isReadOnly: true);
+        }
+        catch (StorageException failed)
+            when (ErrorString.IsOfMissingFamily(failed) && TableFilesIn(directory).Count == 0)
+        {
+            // RocksDB creates the column families one by one, and a crash has interrupted that.
+            return null;
+        }
     }
 
     /// <summary>Counts the table files of a store, which a running member may be changing.</summary>

@@ -25,6 +25,11 @@ public sealed class RocksOrderedStoreProvider : IOrderedStoreProvider
     public IOrderedStore OpenLike(string directory, string model) =>
         Open(directory, _options with { Layout = _options.Layout ?? LayoutOf(model) });
 
+    public IOrderedStore? OpenForReading(string directory) => RocksOrderedStore.OpenForReading(directory, _options);
+
+    public string ManifestOf(string directory) =>
+        Path.Join(directory, StoreDirectory.NameOfManifest(_options.Pins.Resolve(directory)));
+
     private RocksOrderedStore Open(string directory, RocksStoreOptions options)
     {
         void Report(StorageException failed) => ReadFailed?.Invoke(directory, failed);

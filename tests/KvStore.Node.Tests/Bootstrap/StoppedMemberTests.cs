@@ -72,7 +72,8 @@ public sealed class StoppedMemberTests
         {
             using var store = member.Stores.Open(path);
             var batch = new StoreBatch();
-            batch.Put("row"u8, "value"u8);
+            batch.Put("zone"u8, "value"u8);
+            Mvcc.MetaRecords.PutConsistent(batch, new LogIndex(1000), new Term(9));
             store.Write(batch);
             store.Flush();
         }
@@ -80,7 +81,7 @@ public sealed class StoppedMemberTests
         bool HasRow(string path)
         {
             using var store = member.Stores.Open(path);
-            return store.TryGet("row"u8, new ByteWriter());
+            return store.TryGet("zone"u8, new ByteWriter());
         }
     }
 

@@ -72,13 +72,13 @@ public sealed class LostLogTests
     }
 
     /// <summary>
-    /// A log file truncated by an interrupted copy or a file system repair looks like a torn write. The store reveals
-    /// the loss, because only synced entries are applied. Only --force-new-cluster starts on the remaining data.
+    /// A log file whose end was zeroed by a file system repair looks like a torn write. The store reveals the loss,
+    /// because only synced entries are applied. Only --force-new-cluster starts on the remaining data.
     /// </summary>
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void LogCutShort_BelowWhatTheStoreHolds_IsRefusedEveryTime(bool losesPower)
+    public void LogZeroed_BelowWhatTheStoreHolds_IsRefusedEveryTime(bool losesPower)
     {
         var isForced = false;
         var cluster = TestCluster.Found(1, seed: 6, options =>
@@ -105,7 +105,7 @@ public sealed class LostLogTests
                 .Max(StringComparer.Ordinal);
         using (var file = member.Disk.Open(segment))
         {
-            file.Truncate(400);
+            file.WriteAt(400, new byte[file.Length - 400]);
             file.Sync();
         }
 

@@ -32,6 +32,9 @@ public sealed class SimulatedStoreProvider : IOrderedStoreProvider
         return store;
     }
 
+    public IOrderedStore? OpenForReading(string directory) =>
+        _directories.ContainsKey(directory) ? Open(directory) : null;
+
     public void Destroy(string directory)
     {
         Before(StoreCall.Destroy);

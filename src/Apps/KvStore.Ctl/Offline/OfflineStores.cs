@@ -17,6 +17,10 @@ internal sealed class OfflineStores(OsFileSystem files) : IOrderedStoreProvider
 
     public IOrderedStore OpenLike(string directory, string model) => Create(directory, _stores.LayoutOf(model));
 
+    public IOrderedStore? OpenForReading(string directory) => TryRead(directory);
+
+    public string ManifestOf(string directory) => _stores.ManifestOf(directory);
+
     public void Destroy(string directory) => _stores.Destroy(directory);
 
     private RocksOrderedStore? TryRead(string directory)

@@ -50,7 +50,7 @@ internal sealed class CheckReport : ILogEventSink
                         or UnauthorizedAccessException
             )
         {
-            Error(failed.Message);
+            Error(failed is StorageException storage ? Node.Remedies.AddedTo(storage) : failed.Message);
             return false;
         }
     }

@@ -48,9 +48,11 @@ internal sealed class HostCheck(ServerOptions options, string? unitFile, CheckRe
             // Only a warning: the peers may agree at the next start.
             if (identity?.Fence is { } fence)
                 report.Warn($"--data-dir: the directory is fenced, so a start may be refused: {fence.Reason}");
-            var hasStoreOfEtcd = isOfEtcd && _files.List(used.StoreDirectory).Count > 0;
-            if (hasData && !hasStoreOfEtcd)
-                StoreFilesCheck.Run(_files, used, hasRun: identity is not null, report);
+            var forces = options.Maintenance.ForcesNewCluster && !NodeSetup.MarkOf(options).IsSpent;
+            bool IsRunning() => MemberLocks.AreHeld(_files, _given);
+
+            if (hasData && !isOfEtcd)
+                DataCheck.Run(_files, used with { ForcesNewCluster = forces }, IsRunning, report);
             // Only a warning: a start first removes the copy of an interrupted conversion, which may make room.
             if (LayoutConversion.Obstacle(_files, used, options.StoreLayout) is { } obstacle)
                 report.Warn(obstacle);

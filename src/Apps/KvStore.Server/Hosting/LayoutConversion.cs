@@ -51,7 +51,15 @@ internal sealed class LayoutConversion(ServerParts parts, NodeOptions node)
     {
         if (wanted is null || StoppedMember.TryFind(files, stores, node) is not { } store)
             return null;
-        return stores.LayoutOf(store) is { } present && present != wanted ? store : null;
+        try
+        {
+            return stores.LayoutOf(store) is { } present && present != wanted ? store : null;
+        }
+        catch (StorageException)
+        {
+            // The start reports the damaged store, after it has checked the log.
+            return null;
+        }
     }
 
     private static string? LackOfRoom(IFileSystem files, NodeOptions node, long storeBytes)
@@ -67,13 +75,28 @@ internal sealed class LayoutConversion(ServerParts parts, NodeOptions node)
     private void Convert(CancellationToken stop)
     {
         var started = Stopwatch.GetTimestamp();
-        var (_, after) = StoppedMember.Rewrite(parts.Files, _stores, node, bytes => OnCopied(bytes, stop), BeforeCopy);
+        var after = Rewrite(stop);
         parts.Logger.Info(
             "converted the layout of the store",
             ("layout", parts.Options.StoreLayout == StoreLayout.Split ? "split" : "unified"),
             ("files-bytes", after.TotalBytes),
             ("took", Stopwatch.GetElapsedTime(started))
         );
+    }
+
+    private StoreSizes Rewrite(CancellationToken stop)
+    {
+        try
+        {
+            return StoppedMember.Rewrite(parts.Files, _stores, node, bytes => OnCopied(bytes, stop), BeforeCopy).After;
+        }
+        catch (StorageException failed)
+            when (failed is { IsStoreDamage: false, Failure: StorageFailure.Corrupt or StorageFailure.Io })
+        {
+            // If the cause is damage in the old store, report it as such, so that a peer's store can replace it.
+            MemberInspection.ReadAll(parts.Files, _stores, node);
+            throw;
+        }
     }
 
     private void BeforeCopy(IOrderedStore store)

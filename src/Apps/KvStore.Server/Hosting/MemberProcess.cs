@@ -66,9 +66,7 @@ internal static class MemberProcess
             Refuse(
                 options,
                 logger,
-                exception is StorageException { Failure: StorageFailure.Corrupt }
-                    ? Node.Remedies.AddedTo(exception.Message)
-                    : exception.Message
+                exception is StorageException failed ? Node.Remedies.AddedTo(failed) : exception.Message
             );
             return ExitFailure;
         }

@@ -70,6 +70,9 @@ internal static class NodeSetup
             ? Bootstrap.PlanWithLog(options)
             : await Bootstrap.PlanAsync(parts, () => MemberData.HasLog(platform.Files, node), stop);
         DataDirectories.Pin(parts);
+        // Refuse a damaged identity file before the log or the store is changed (DAMAGE-2).
+        if (hasLog)
+            _ = new IdentityFile(platform.Files, node).Read();
         await new LayoutConversion(parts, node).RunIfAskedAsync(stop);
         return KvNode.Start(platform, node, plan);
     }

@@ -25,7 +25,7 @@ public static class StoredRevisions
         using var former = store.Scan([StoreKeys.FormerRevisionTable], [StoreKeys.FormerRevisionTable + 1]);
         if (former.MoveNext())
             throw new StorageException(
-                StorageFailure.Corrupt,
+                StorageFailure.NotSupported,
                 "this data was written by KvStore 0.1.0: save a snapshot with 0.1.0, then restore it with this version"
             );
     }

@@ -20,17 +20,24 @@ public static class MemberData
     /// The log is missing but the store exists, or restoring a snapshot was interrupted.
     /// </exception>
     public static bool HasLog(IFileSystem files, IOrderedStoreProvider stores, NodeOptions options) =>
-        HasLog(files, options, () =>
-        {
-            using var store = stores.Open(StoreCatalog.Find(files, stores, options.StoreDirectory)!);
-            return $"data up to entry {MetaRecords.ReadConsistent(store).Index}";
-        });
+        HasLog(files, options, () => Describe(files, stores, options));
 
-    /// <summary>
-    /// True if the member has run here before. Unlike the other overload, it never opens the store, which would change
-    /// its files.
-    /// </summary>
+    /// <summary>True if the member has run here before. Unlike the other overload, it never opens the store.</summary>
     public static bool HasLog(IFileSystem files, NodeOptions options) => HasLog(files, options, static () => "data");
+
+    private static string Describe(IFileSystem files, IOrderedStoreProvider stores, NodeOptions options)
+    {
+        try
+        {
+            using var store = stores.OpenForReading(StoreCatalog.Find(files, stores, options.StoreDirectory)!);
+            return store is null ? "data" : $"data up to entry {MetaRecords.ReadConsistent(store).Index}";
+        }
+        catch (StorageException)
+        {
+            // The missing log is the reason to report, even if the store is damaged, too.
+            return "data";
+        }
+    }
 
     private static bool HasLog(IFileSystem files, NodeOptions options, Func<string> describeStore)
     {
@@ -46,10 +53,12 @@ public static class MemberData
 
         if (!files.Exists(StoreCatalog.FileOf(options.StoreDirectory)))
             return false;
+        var newest = WriteAheadLog.NewestSegmentOf(files, options.WalDirectory);
         throw new StorageException(
             StorageFailure.NotFound,
             $"{options.WalDirectory}: the log is missing, but the store in {options.StoreDirectory} has {describeStore()}: "
-                + "later entries are lost; put the log back (is its disk mounted?), or "
+                + (newest is null ? "later entries are lost; " : $"later entries are lost with {newest}; ")
+                + "put the log back (is its disk mounted?), or "
                 + Remedies.Rejoin
         );
     }

@@ -9,22 +9,11 @@ namespace KvStore.Node;
 
 /// <summary>The restored state with which a member starts.</summary>
 /// <remarks>
-/// <para>The store knows the last entry that it contains; the log has the later entries. The store may be behind the
-/// log (the entries are applied again) or ahead of the recorded commit index (it was flushed first, R11). After a crash
-/// between adopting a snapshot and marking it in the log, the store is ahead of the whole log: the log then starts
-/// after the store's last entry. The catalog records this case. In any other case, a store ahead of the log means that
-/// entries of the log are lost, because an entry is applied only when it is on disk (RAFT-6).</para>
-/// <para>If the store ends before the <i>start</i> of the log, the entries between them are lost and cannot be repaired
-/// (N-1).</para>
+/// No file changes until <see cref="MemberInspection"/> has accepted the log and the store. If the store is ahead of the
+/// whole log, the log then starts after the store's last entry.
 /// </remarks>
 internal sealed record MemberRestore
 {
-    /// <summary>
-    /// Entries are read from disk in pieces of this size, so that the garbage collector frees them while they are
-    /// young.
-    /// </summary>
-    private const int ReadBytes = 256 << 10;
-
     public required WalIdentity Identity { get; init; }
 
     public required WriteAheadLog Log { get; init; }
@@ -45,6 +34,9 @@ internal sealed record MemberRestore
     /// </summary>
     public required ForcedCluster.Former? Former { get; init; }
 
+    /// <inheritdoc cref="WalRecovery.LostEnd"/>
+    public required string? LostEnd { get; init; }
+
     public bool WasForced => Former is { HadOthers: true };
 
     public static MemberRestore Open(
@@ -55,42 +47,37 @@ internal sealed record MemberRestore
     )
     {
         MakeDirectories(platform.Files, options);
-        // Open the log in parallel to the store, which takes longer. They depend on each other only after both are
-        // read.
         var isNew = !MemberData.HasLog(platform.Files, platform.Stores, options);
-        var openedLog = BeginLog(platform, options, plan, isNew);
+        // Read the log in parallel to the store, which takes longer.
+        var awaitLog = BeginLog(platform, options, plan, isNew);
         IOrderedStore? ordered = null;
         try
         {
-            // If there is no store yet, wait for the log: it must exist before the catalog (see MemberData), and must
-            // not have entries.
-            if (!platform.Files.Exists(StoreCatalog.FileOf(options.StoreDirectory)))
-                openedLog();
-            var catalog = StoreCatalog.Open(platform.Files, platform.Stores, options.StoreDirectory);
-            catalog.Trace = platform.Trace;
-            // Remove old stores now, because they may fill the disk and the log needs space.
-            catalog.RemoveLeftBehind();
-            if (catalog.WasEmpty && !IsBlank(openedLog().Recovered))
+            LoadedIndex? index = null;
+            new MemberInspection(platform.Files, platform.Stores, options, awaitLog).Run(read =>
             {
-                throw new StorageException(
-                    StorageFailure.NotFound,
-                    $"{options.StoreDirectory}: the log has entries, but the store is missing; "
-                        + "put the store back (is its disk mounted?), or "
-                        + Remedies.Rejoin
-                );
-            }
-
-            ordered = platform.Stores.Open(catalog.Current);
+                index = new LoadedIndex(read);
+                LoadedIndex.ReadOtherTables(read);
+            });
+            var opened = awaitLog();
+            var (log, recovered) = opened;
+            var catalog = BeginWriting(platform, options, log);
+            var damage = new StoreDamage(platform.Stores, catalog.Current);
+            ordered = damage.Watch(() => platform.Stores.Open(catalog.Current));
             // Sync the directory, in case the store is new (D5): the log will be truncated on the assumption that the
             // store is durable.
             platform.Files.SyncDirectory(options.StoreDirectory);
-            var store = new OpenStore(catalog.Current, ordered, MvccStore.Open(ordered, options.Mvcc, platform.Trace));
-            var applier = makeApplier(store);
-            var (log, recovered) = openedLog();
+            var mvcc = damage.Watch(() =>
+                MvccStore.Open(ordered, index ?? new LoadedIndex(ordered), options.Mvcc, platform.Trace)
+            );
+            var store = new OpenStore(catalog.Current, ordered, mvcc);
+            var applier = damage.Watch(() => makeApplier(store));
             var starting = new StartingApplier(store, applier, platform.Changes);
             var isBeforeMark = applier.State.Index < log.Mark;
-            ApplyUnloaded(log, recovered, starting, options);
-            recovered = OfStore(recovered, applier.State, log);
+            ApplyUnloaded(opened, starting, damage, options);
+            // Drop the log's entries if they do not follow on from the store's last entry.
+            if (!opened.Reaches(applier.State.Index, applier.State.Term))
+                recovered = recovered with { Entries = [] };
             // Flush the store if it was behind the flushed index recorded in the log, as after its replacement by an
             // older store. It has just replayed entries that the log may remove at any time (N-1).
             if (isBeforeMark)
@@ -99,11 +86,11 @@ internal sealed record MemberRestore
             // A joining member that died before its first entry has a blank log, too, but with another ID.
             var isFounder =
                 plan.IsFounder && (plan.Cluster, plan.Self) == (recovered.Identity.Cluster, recovered.Identity.Member);
-            if (IsBlank(recovered) && applier.State.Index == LogIndex.Zero && isFounder)
+            if (opened.IsBlank && applier.State.Index == LogIndex.Zero && isFounder)
                 recovered = FoundingLog.Write(log, recovered, plan.Members);
             else if (options.ForcesNewCluster)
                 former = ForcedCluster.Begin(recovered, starting, ordered, catalog, options);
-            var raft = Join(log, recovered, applier, catalog, options);
+            var raft = Join(new OpenedLog(log, recovered), applier, catalog, options);
             catalog.LogHasBegun();
             catalog.RemoveLeftBehind();
             return new MemberRestore
@@ -116,13 +103,14 @@ internal sealed record MemberRestore
                 Raft = raft,
                 IsNew = isNew,
                 Former = former,
+                LostEnd = recovered.LostEnd,
             };
         }
         catch
         {
             ordered?.Dispose();
-            // If opening the log fails too, its exception is thrown instead.
-            openedLog().Log.Dispose();
+            // If reading the log fails too, its exception is thrown instead.
+            awaitLog().Log.Dispose();
             throw;
         }
     }
@@ -173,126 +161,78 @@ internal sealed record MemberRestore
         };
 
     /// <summary>
-    /// Locks the log at once, which keeps other processes away from all of the member's data (D12), and starts opening
+    /// Locks the log at once, which keeps other processes away from all of the member's data (D12), and starts reading
     /// it in parallel. Call the result to wait for the log.
     /// </summary>
-    private static Func<(WriteAheadLog Log, WalRecovery Recovered)> BeginLog(
-        StartPlatform platform,
-        NodeOptions options,
-        BootstrapPlan plan,
-        bool isNew
-    )
+    private static Func<OpenedLog> BeginLog(StartPlatform platform, NodeOptions options, BootstrapPlan plan, bool isNew)
     {
         // An existing log contains its own identity. The plan's identity is only for a member without a log.
         var identity = isNew && !plan.IsRestart ? new WalIdentity(plan.Cluster, plan.Self) : null;
         var held = WriteAheadLog.Hold(platform.Files, options.WalDirectory);
-        (WriteAheadLog, WalRecovery) opened = default;
+        var reading = options with { Wal = options.Wal with { Identity = identity } };
+        OpenedLog? opened = null;
         var wait = platform.Beside("open log", () =>
-        {
-            var log = WriteAheadLog.Open(
-                platform.Files,
-                options.WalDirectory,
-                options.Wal with
-                {
-                    Identity = identity,
-                },
-                platform.Trace,
-                out var recovered,
-                held
-            );
-            opened = (log, WithoutTornFirstWrite(recovered));
-        });
+            opened = OpenedLog.Read(platform.Files, reading, platform.Trace, held)
+        );
         return () =>
         {
             wait();
-            return opened;
+            return opened!;
         };
     }
 
-    /// <summary>
-    /// Drops the entries of the founding term (term 1, before any election) if nothing is committed. They come from a
-    /// torn first write: either of the entries that add the founding members (the same write commits those), or of a
-    /// first append. No other member knows of them. If they stayed, this member could become the only voter of a
-    /// membership that never existed. Every elected leader has a higher term.
-    /// </summary>
-    private static WalRecovery WithoutTornFirstWrite(WalRecovery recovered)
+    /// <summary>Creates or repairs the log's files, and opens the catalog.</summary>
+    private static StoreCatalog BeginWriting(StartPlatform platform, NodeOptions options, WriteAheadLog log)
     {
-        var isTorn =
-            recovered.Start.Index == LogIndex.Zero
-            && recovered.HardState.Term <= FoundingLog.Term
-            && recovered.HardState.Commit == LogIndex.Zero;
-        return isTorn ? recovered with { HardState = default, Entries = [] } : recovered;
+        // The log must exist before the catalog does (see MemberData).
+        var hasCatalog = platform.Files.Exists(StoreCatalog.FileOf(options.StoreDirectory));
+        if (!hasCatalog)
+            log.BeginWriting();
+        var catalog = StoreCatalog.Open(platform.Files, platform.Stores, options.StoreDirectory);
+        catalog.Trace = platform.Trace;
+        // Remove old stores now, because they may fill the disk and the log needs space.
+        catalog.RemoveLeftBehind();
+        if (hasCatalog)
+            log.BeginWriting();
+        return catalog;
     }
-
-    private static bool IsBlank(WalRecovery recovered) =>
-        recovered.Entries.Count == 0 && recovered.Start.Index == LogIndex.Zero && recovered.HardState == default;
 
     /// <summary>
     /// Applies the entries that the store lacks and that did not fit into memory. They are committed, and stay in the
     /// log on disk.
     /// </summary>
     private static void ApplyUnloaded(
-        WriteAheadLog log,
-        WalRecovery recovered,
+        OpenedLog opened,
         StartingApplier starting,
+        StoreDamage damage,
         NodeOptions options
     )
     {
         var applier = starting.Applier;
+        var last = opened.Recovered.Start.Index;
         var entries = new List<LogEntry>();
-        var index = applier.State.Index;
-        var term = applier.State.Term;
-        if (index >= log.FirstIndex && index < recovered.Start.Index && log.TermAt(index) != term)
-        {
-            throw new StorageException(
-                StorageFailure.Corrupt,
-                $"the store ends at entry {index} of term {term}, but in the log that entry has term {log.TermAt(index)}: they do not belong together; "
-                    + Remedies.Rejoin
-            );
-        }
-
-        while (applier.State.Index.Next >= log.FirstIndex && applier.State.Index < recovered.Start.Index)
+        while (applier.State.Index < last)
         {
             entries.Clear();
-            log.ReadSome(applier.State.Index.Next, recovered.Start.Index, ReadBytes, entries);
-            foreach (var entry in entries)
-                starting.Apply(MembershipCodec.OrNothing(entry));
-            if (applier.BatchBytes >= options.ApplyBatchBytesMax || applier.State.Index == recovered.Start.Index)
-                starting.Commit();
+            opened.Log.ReadSome(applier.State.Index.Next, last, MemberInspection.ReadBytes, entries);
+            damage.Watch(() =>
+            {
+                foreach (var entry in entries)
+                    starting.Apply(MembershipCodec.OrNothing(entry));
+                if (applier.BatchBytes >= options.ApplyBatchBytesMax || applier.State.Index == last)
+                    starting.Commit();
+            });
         }
     }
 
-    /// <summary>
-    /// Drops the recovered log entries if they do not follow on from the last entry that the store has applied. Throws
-    /// if there is a gap between the store's last entry and the log's start.
-    /// </summary>
-    private static WalRecovery OfStore(WalRecovery recovered, AppliedState store, WriteAheadLog log)
+    private static RaftState Join(OpenedLog opened, Applier applier, StoreCatalog catalog, NodeOptions options)
     {
-        if (store.Index < recovered.Start.Index)
-        {
-            throw new StorageException(
-                StorageFailure.Corrupt,
-                $"the store ends at entry {store.Index}, but the log starts after {log.FirstIndex.Previous}: entries are missing; "
-                    + Remedies.Rejoin
-            );
-        }
-
-        return Reaches(recovered, store.Index, store.Term) ? recovered : recovered with { Entries = [] };
-    }
-
-    private static RaftState Join(
-        WriteAheadLog log,
-        WalRecovery recovered,
-        Applier applier,
-        StoreCatalog catalog,
-        NodeOptions options
-    )
-    {
+        var (log, recovered) = opened;
         var applied = applier.State.Index;
         var term = applier.State.Term;
         var membership = MembershipCodec.MembershipOf(applier.Cluster.Members);
         var state = recovered.HardState;
-        if (Reaches(recovered, applied, term))
+        if (opened.Reaches(applied, term))
         {
             return new RaftState
             {
@@ -305,17 +245,10 @@ internal sealed record MemberRestore
             };
         }
 
-        // With --force-new-cluster, the operator accepts lost entries.
-        if (catalog.LogBegins != (applied, term) && !options.ForcesNewCluster)
-        {
-            throw new StorageException(
-                StorageFailure.Corrupt,
-                $"{options.WalDirectory}: the log ends at entry {log.LastIndex}, but the store in {options.StoreDirectory} has data up to entry {applied}: "
-                    + "entries of the log are lost; "
-                    + (applier.Cluster.Members.Members.Count == 1 ? Remedies.RecoverAlone : Remedies.Rejoin)
-            );
-        }
-
+        Check.That(
+            catalog.LogBegins == (applied, term) || options.ForcesNewCluster,
+            "only an adopted or forced store is ahead of the log"
+        );
         // If the store's term is newer than the log's, this member has acknowledged nothing in that term, so it cannot
         // have voted in it.
         if (state.Term < term)
@@ -332,15 +265,6 @@ internal sealed record MemberRestore
             Applied = applied,
             Membership = membership,
         };
-    }
-
-    /// <summary>True if the log contains the store's last entry.</summary>
-    private static bool Reaches(WalRecovery recovered, LogIndex applied, Term term)
-    {
-        if (applied == recovered.Start.Index)
-            return applied == LogIndex.Zero || term == recovered.Start.Term;
-        var offset = applied - recovered.Start.Index - 1;
-        return offset < (ulong)recovered.Entries.Count && recovered.Entries[(int)offset].Term == term;
     }
 }
 

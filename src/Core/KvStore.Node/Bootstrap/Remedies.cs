@@ -1,3 +1,5 @@
+using KvStore.Platform;
+
 namespace KvStore.Node;
 
 /// <summary>The advice that ends an error about a member's unusable data.</summary>
@@ -31,10 +33,29 @@ public static class Remedies
     public const string AfterRemoval =
         "to use it again, add it with an empty data directory, but keep the old one, which may have writes that the cluster lacks";
 
+    /// <summary>The advice for a damaged store beside a sound log.</summary>
+    public const string ReplaceStore =
+        "the log is sound, so a member with peers fetches a sound store from them when it starts. Otherwise put the file back from a complete copy, "
+        + "or run \"kvctl member recover\" with this member's --data-dir and any --wal-dir, or restore a backup";
+
+    /// <summary>The ways in which a message can already end with advice.</summary>
+    private static readonly string[] _advice = ["restore a backup", "restore a snapshot", "kvctl snapshot restore"];
+
+    /// <summary>The message of a failed start, with the way out if data is damaged.</summary>
+    public static string AddedTo(StorageException failed) =>
+        failed switch
+        {
+            { IsStoreDamage: true } => $"{failed.Message}; {ReplaceStore}",
+            { Failure: StorageFailure.Corrupt } => AddedTo(failed.Message),
+            _ => failed.Message,
+        };
+
     /// <summary>
-    /// Appends the advice to a message about damage found at startup, unless it mentions a restore already. The log and
-    /// the store know nothing of clusters, so they cannot give this advice.
+    /// Appends the advice to a message about damage found at startup, unless it has advice already. The log and the
+    /// store know nothing of clusters, so they cannot give this advice.
     /// </summary>
     public static string AddedTo(string damage) =>
-        damage.Contains("restore", StringComparison.Ordinal) ? damage : $"{damage}; {Rejoin}";
+        Array.Exists(_advice, advice => damage.Contains(advice, StringComparison.Ordinal))
+            ? damage
+            : $"{damage}; {Rejoin}";
 }

@@ -48,6 +48,9 @@ public static class StoppedMember
     {
         using var held = Hold(files, options);
         var present = Find(files, stores, options);
+        // The old store is removed, so it must not be one that a start refuses, such as one with a cut manifest.
+        if (WriteAheadLog.Exists(files, options.WalDirectory))
+            MemberInspection.Compare(files, stores, options);
         StoreCatalog catalog;
         string path;
         StoreSizes before,

@@ -14,6 +14,8 @@ public sealed class UnwrittenStores(Func<string, IOrderedStore?> openForReading)
 {
     public IOrderedStore Open(string directory) => new Store(openForReading(directory));
 
+    public IOrderedStore? OpenForReading(string directory) => openForReading(directory);
+
     public void Destroy(string directory)
     {
         // The stores on the disk stay as they are.

@@ -1,4 +1,5 @@
 using KvStore.Platform;
+using KvStore.Primitives;
 
 namespace KvStore.Wal;
 
@@ -17,9 +18,20 @@ internal sealed class LogDirectory
     {
         _fileSystem = fileSystem;
         _path = path;
+        Marker = new NewestMarker(fileSystem, path);
     }
 
+    public string Path => _path;
+
+    public NewestMarker Marker { get; }
+
     public string PathOf(SegmentName name) => $"{_path}/{name}";
+
+    /// <summary>The path of a missing segment, with a wildcard for the part of its name that is unknown.</summary>
+    public string PathOfMissing(ulong sequence) =>
+        sequence == 1
+            ? PathOf(new SegmentName(sequence, new LogIndex(1)))
+            : FormattableString.Invariant($"{_path}/{sequence:x16}-*{SegmentName.Suffix}");
 
     /// <summary>
     /// Creates the directory and makes its name durable. Syncs an existing one too, because a failed start may have
@@ -65,7 +77,9 @@ internal sealed class LogDirectory
 
     public IFile OpenForReading(SegmentName name) => _fileSystem.OpenForReading(PathOf(name));
 
-    /// <summary>Creates a segment with its head. The file and its name are durable when this returns (D5).</summary>
+    /// <summary>
+    /// Creates the newest segment with its head. The file and its name are durable when this returns (D5).
+    /// </summary>
     public IFile Begin(SegmentName name, long length, ReadOnlySpan<byte> head)
     {
         var unfinished = PathOf(name) + SegmentName.UnfinishedSuffix;
@@ -77,6 +91,7 @@ internal sealed class LogDirectory
             file.Sync();
             _fileSystem.Rename(unfinished, PathOf(name));
             _fileSystem.SyncDirectory(_path);
+            Marker.MoveTo(name);
             return file;
         }
         catch

@@ -9,7 +9,7 @@ namespace KvStore.Wal;
 /// </summary>
 internal readonly record struct SegmentName(ulong Sequence, LogIndex FirstIndex)
 {
-    private const string Suffix = ".wal";
+    public const string Suffix = ".wal";
     private const int Digits = 16;
 
     /// <summary>

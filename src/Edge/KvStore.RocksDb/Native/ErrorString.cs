@@ -30,6 +30,9 @@ internal static class ErrorString
     /// <summary>True if link(2) has failed, for whatever reason (env/fs_posix.cc).</summary>
     public static bool IsOfHardLink(StorageException failed) => Has(failed.Message, "while link file to");
 
+    /// <summary>True if a database that is opened for reading lacks a column family (db/db_impl).</summary>
+    public static bool IsOfMissingFamily(StorageException failed) => Has(failed.Message, "Column family not found");
+
     [DoesNotReturn]
     private static void Throw(nint error, StorageFailure notFoundMeans)
     {

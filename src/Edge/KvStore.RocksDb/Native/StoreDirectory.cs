@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Text;
 using KvStore.Platform;
 using KvStore.Platform.Linux;
@@ -9,6 +10,8 @@ internal static class StoreDirectory
 {
     /// <summary>A manifest names the default family's comparator within its first few records.</summary>
     private const int ManifestHeadBytes = 4096;
+
+    private const string ManifestPrefix = "MANIFEST-";
 
     /// <summary>
     /// Creates the directory if it is missing. Refuses tables without CURRENT, the file that names the manifest:
@@ -31,10 +34,33 @@ internal static class StoreDirectory
                     StorageFailure.Corrupt,
                     $"{PinnedDirectories.WithNames(current)} is missing, but its directory contains tables"
                 );
-            // If CURRENT names a missing manifest, leave the error to RocksDB.
-            if (ManifestOf(directory) is { } manifest && File.Exists(manifest))
+            if (ManifestOf(directory) is not { } manifest)
+                return;
+            if (File.Exists(manifest))
                 ManifestCheck.Run(manifest);
+            // An open store may have replaced its manifest since CURRENT was read.
+            else if (manifest == ManifestOf(directory))
+                throw new StorageException(
+                    StorageFailure.Corrupt,
+                    PinnedDirectories.WithNames($"{manifest} is missing, although {current} names it")
+                );
         });
+
+    /// <summary>The name of a store's manifest, or CURRENT if that file names none.</summary>
+    public static string NameOfManifest(string directory)
+    {
+        string? manifest = null;
+        try
+        {
+            Translated(() => manifest = ManifestOf(directory));
+        }
+        catch (StorageException)
+        {
+            // CURRENT itself is damaged.
+        }
+
+        return Path.GetFileName(manifest) ?? "CURRENT";
+    }
 
     /// <summary>The layout of the store in a directory, or null if there is none. Changes nothing.</summary>
     public static StoreLayout? LayoutOf(string directory)
@@ -63,7 +89,19 @@ internal static class StoreDirectory
     private static string? ManifestOf(string directory)
     {
         var current = Path.Combine(directory, "CURRENT");
-        return File.Exists(current) ? Path.Combine(directory, File.ReadAllText(current).TrimEnd()) : null;
+        if (!File.Exists(current))
+            return null;
+        var line = File.ReadAllText(current);
+        var isValid =
+            line.StartsWith(ManifestPrefix, StringComparison.Ordinal)
+            && line.EndsWith('\n')
+            && ulong.TryParse(line[ManifestPrefix.Length..^1], NumberStyles.None, CultureInfo.InvariantCulture, out _);
+        return isValid
+            ? Path.Combine(directory, line[..^1])
+            : throw new StorageException(
+                StorageFailure.Corrupt,
+                $"{PinnedDirectories.WithNames(current)} is damaged: it does not name a manifest"
+            );
     }
 
     /// <summary>
@@ -107,7 +145,8 @@ internal static class StoreDirectory
         }
         catch (IOException failed)
         {
-            throw new StorageException(StorageFailure.Io, PinnedDirectories.WithNames(failed.Message), failed);
+            var failure = ErrorString.Classify(failed.Message);
+            throw new StorageException(failure, PinnedDirectories.WithNames(failed.Message), failed);
         }
     }
 }

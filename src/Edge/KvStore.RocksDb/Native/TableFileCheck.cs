@@ -46,7 +46,8 @@ internal static class TableFileCheck
         }
         catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
         {
-            throw new StorageException(StorageFailure.Io, PinnedDirectories.WithNames(failed.Message), failed);
+            var failure = failed is IOException ? StorageFailure.Io : StorageFailure.PermissionDenied;
+            throw new StorageException(failure, PinnedDirectories.WithNames(failed.Message), failed);
         }
     }
 }

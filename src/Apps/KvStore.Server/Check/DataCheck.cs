@@ -1,0 +1,47 @@
+using KvStore.Node;
+using KvStore.Platform;
+using KvStore.RocksDb;
+
+namespace KvStore.Server;
+
+/// <summary>Inspects the log and the store as a start does, and reads all of both. The member may be running.</summary>
+internal static class DataCheck
+{
+    /// <summary>A running member replaces files meanwhile, so only a failure that repeats shows damage.</summary>
+    private const int Attempts = 5;
+
+    public static void Run(IFileSystem files, NodeOptions node, Func<bool> isRunning, CheckReport report)
+    {
+        var earlier = new HashSet<string>(StringComparer.Ordinal);
+        while (TryRead(files, node) is { } failure)
+        {
+            var isRepeated = !earlier.Add(failure.Message);
+            if (isRepeated || (earlier.Count == Attempts && !isRunning()))
+            {
+                report.Error($"--data-dir: {Remedies.AddedTo(failure)}");
+                return;
+            }
+
+            if (earlier.Count == Attempts)
+            {
+                report.Warn(
+                    $"--data-dir: the running member changes its files too fast to read them: {failure.Message}"
+                );
+                return;
+            }
+        }
+    }
+
+    private static StorageException? TryRead(IFileSystem files, NodeOptions node)
+    {
+        try
+        {
+            MemberInspection.ReadAll(files, new RocksOrderedStoreProvider(new RocksStoreOptions()), node);
+            return null;
+        }
+        catch (StorageException failed)
+        {
+            return failed;
+        }
+    }
+}

@@ -1,0 +1,192 @@
+using KvStore.Mvcc;
+using KvStore.Platform;
+using KvStore.Primitives;
+using KvStore.StateMachine;
+using KvStore.Wal;
+
+namespace KvStore.Node;
+
+/// <summary>
+/// Decides whether a member can start with its log and its store, and changes no file (DAMAGE-1, DAMAGE-2). A start
+/// and <c>kvstore check</c> both run it.
+/// </summary>
+/// <remarks>
+/// <para>The store knows the last entry that it contains; the log has the later entries. The store may be behind the
+/// log (the entries are applied again) or ahead of the recorded commit index (it was flushed first, R11). After a crash
+/// between adopting a snapshot and marking it in the log, the store is ahead of the whole log. The catalog records this
+/// case. In any other case, a store ahead of the log means that entries of the log are lost, because an entry is
+/// applied only when it is on disk (RAFT-6).</para>
+/// <para>If the store ends before the <i>start</i> of the log, the entries between them are lost (N-1).</para>
+/// </remarks>
+public sealed class MemberInspection
+{
+    /// <summary>
+    /// Entries are read from disk in pieces of this size, so that the garbage collector frees them while they are
+    /// young.
+    /// </summary>
+    internal const int ReadBytes = 256 << 10;
+
+    private readonly IFileSystem _files;
+    private readonly IOrderedStoreProvider _stores;
+    private readonly NodeOptions _options;
+    private readonly Func<OpenedLog> _awaitLog;
+
+    /// <param name="files">The member's disk.</param>
+    /// <param name="stores">Opens the store, only for reading.</param>
+    /// <param name="options">The member's directories.</param>
+    /// <param name="awaitLog">Returns the log, which another thread may still be reading.</param>
+    internal MemberInspection(
+        IFileSystem files,
+        IOrderedStoreProvider stores,
+        NodeOptions options,
+        Func<OpenedLog> awaitLog
+    )
+    {
+        _files = files;
+        _stores = stores;
+        _options = options;
+        _awaitLog = awaitLog;
+    }
+
+    /// <summary>
+    /// Throws what a start would, and also reads all of the store and of the log. Takes no lock and little memory. If
+    /// the member runs, it may remove a file meanwhile, which fails this call.
+    /// </summary>
+    /// <exception cref="StorageException">The data is damaged, or cannot be read.</exception>
+    public static void ReadAll(IFileSystem files, IOrderedStoreProvider stores, NodeOptions options) =>
+        RunWithoutLock(files, stores, options, readsAll: true);
+
+    /// <summary>Throws if a start would find the log damaged, or find that the store does not match the log.</summary>
+    internal static void Compare(IFileSystem files, IOrderedStoreProvider stores, NodeOptions options) =>
+        RunWithoutLock(files, stores, options, readsAll: false);
+
+    private static void RunWithoutLock(
+        IFileSystem files,
+        IOrderedStoreProvider stores,
+        NodeOptions options,
+        bool readsAll
+    )
+    {
+        var reading = options with { Wal = options.Wal with { LoadedBytesMax = ReadBytes, MayGrow = true } };
+        // Read the log after the store is opened, or the store of a running member could be ahead of the log.
+        OpenedLog? opened = null;
+        OpenedLog ReadLog() => opened ??= OpenedLog.Read(files, reading, NoTrace.Instance, held: null);
+
+        try
+        {
+            new MemberInspection(files, stores, options, ReadLog).Run(store =>
+            {
+                if (readsAll)
+                    StoreRecords.Read(store, [], []);
+            });
+            if (readsAll)
+                ReadKeptEntries(ReadLog().Log, ReadLog().Log.FirstIndex);
+        }
+        finally
+        {
+            opened?.Log.Dispose();
+        }
+    }
+
+    /// <summary>
+    /// Throws if the member cannot start. <paramref name="readStore"/> gets the store, unless the member has none yet.
+    /// </summary>
+    internal void Run(Action<IOrderedStore> readStore)
+    {
+        try
+        {
+            Inspect(readStore);
+        }
+        catch (StorageException)
+        {
+            // If the log is damaged too, its exception is thrown instead, because no peer's store can mend a log.
+            _awaitLog();
+            throw;
+        }
+    }
+
+    private void Inspect(Action<IOrderedStore> readStore)
+    {
+        var catalog = StoreCatalog.Read(_files, _stores, _options.StoreDirectory);
+        var catalogFile = StoreCatalog.FileOf(_options.StoreDirectory);
+        if (catalog.WasEmpty && !_awaitLog().IsBlank)
+            throw MissingStore($"{catalogFile} does not exist");
+        var damage = new StoreDamage(_stores, catalog.Current);
+        using var store = damage.Watch(() => _stores.OpenForReading(catalog.Current));
+        if (store is null)
+        {
+            // A member creates its store before it writes to its log, so only a blank log may lack a store.
+            if (_awaitLog().IsBlank && catalog.LogBegins is null)
+                return;
+            throw _files.List(catalog.Current).Count == 0
+                ? MissingStore($"{catalogFile} names {catalog.Current}, which is missing or empty")
+                : damage.Of($"the store in {catalog.Current} is incomplete");
+        }
+
+        var last = damage.Watch(() =>
+        {
+            StoredRevisions.RefuseFormerLayout(store);
+            readStore(store);
+            return MetaRecords.ReadConsistent(store);
+        });
+        var isAdopted = catalog.LogBegins == last;
+        var log = _awaitLog().Log;
+        if (last.Index.Next < log.FirstIndex)
+            throw damage.Of(
+                $"the store ends at entry {last.Index}, but the log starts after {log.FirstIndex.Previous}: entries are missing"
+            );
+        if (last.Index < _awaitLog().Recovered.Start.Index)
+            MustHaveTerm(last.Index, last.Term, catalog.Current);
+        // With --force-new-cluster, the operator accepts lost entries.
+        else if (!_awaitLog().Reaches(last.Index, last.Term) && !isAdopted && !_options.ForcesNewCluster)
+            throw LostEntries(last.Index, damage.Watch(() => MemberTable.Load(store)));
+        if (last.Index >= log.Mark)
+            return;
+        // The store was flushed up to the mark. Unless it was just replaced, its manifest has lost its end, and opening
+        // it for writing deletes the tables that are no longer listed. So make sure that the log can replace them.
+        ReadKeptEntries(log, last.Index.Next);
+        if (!isAdopted)
+            damage.Watch(() => StoreRecords.Read(store, [], []));
+    }
+
+    private void MustHaveTerm(LogIndex index, Term term, string store)
+    {
+        var log = _awaitLog().Log;
+        if (index < log.FirstIndex || log.TermAt(index) == term)
+            return;
+        throw new StorageException(
+            StorageFailure.Corrupt,
+            $"the store in {store} ends at entry {index} of term {term}, but in the log in {_options.WalDirectory} that entry has term {log.TermAt(index)}: they do not belong together; "
+                + Remedies.Rejoin
+        );
+    }
+
+    /// <summary>Reads the entries up to the log's mark, which opening the log does not check.</summary>
+    private static void ReadKeptEntries(WriteAheadLog log, LogIndex from)
+    {
+        for (var entries = new List<LogEntry>(); from <= log.Mark; from += (ulong)entries.Count)
+        {
+            entries.Clear();
+            log.ReadSome(from, log.Mark, ReadBytes, entries);
+        }
+    }
+
+    private StorageException MissingStore(string proof) =>
+        new(
+            StorageFailure.NotFound,
+            $"{_options.StoreDirectory}: the log has entries, but the store is missing: {proof}; "
+                + "put the store back (is its disk mounted?), or "
+                + Remedies.Rejoin
+        );
+
+    private StorageException LostEntries(LogIndex applied, MemberTable members)
+    {
+        var log = _awaitLog().Log;
+        return new StorageException(
+            StorageFailure.Corrupt,
+            $"{_options.WalDirectory}: the log ends at entry {log.LastIndex}, but the store in {_options.StoreDirectory} has data up to entry {applied}: "
+                + $"entries of the log are lost at the end of {log.LastSegment}; "
+                + (members.Members.Count == 1 ? Remedies.RecoverAlone : Remedies.Rejoin)
+        );
+    }
+}
