@@ -218,17 +218,24 @@ scale() {
   done
 }
 
+# Prints what a recovery would do with the open volume $1. It leaves out the lost keys, whose names could be any text.
+examine_volume() {
+  recover_volume "$1" --dry-run 2>&1 | sed '/^lost key: /d'
+}
+
 # Sets `survivor` to the member with the newest data among the open volumes $@. Exits if the operator must choose.
 choose_survivor() {
   local n report ranks='' doubt='' fenced=' '
   local facts='of cluster ([0-9a-f]+),.*term ([0-9]+), index ([0-9]+).revision: +([0-9]+)'
   for n in "$@"; do
-    report=$(recover_volume "$n" --dry-run 2>&1) || [[ "$report" = *"no member's data"* ]] || doubt="$SET-$n cannot be recovered"
+    report=$(examine_volume "$n") || [[ "$report" = *"no member's data"* ]] || doubt="$SET-$n cannot be recovered"
     case $report in *"no member's data"*) say "$SET-$n has no data"; continue ;; esac
     say "$SET-$n has:"$'\n'"$report"
     case $report in
       *$'\nunchanged: '*) survivor=$n; return ;;
       *'may be wrong'*) doubt="the data of $SET-$n may be wrong" ;;
+      *'the recovered data will lack'*) doubt="the data of $SET-$n is damaged, and lacks writes" ;;
+      *'never had another member'*) [ "$size" = 1 ] || doubt="$SET-$n may have started on an empty volume" ;;
       *'writes that no other member has'*) doubt="$SET-$n may have writes that the others lack" ;;
       *'this data was refused'*) fenced+="$n " ;;
     esac
@@ -265,7 +272,7 @@ continue_alone() {
     bound+=("$n")
   done
   [ -n "$survivor" ] || choose_survivor ${bound[@]+"${bound[@]}"}
-  report=$(recover_volume "$survivor" --dry-run 2>&1) || die "$SET-$survivor cannot be recovered: $report"
+  report=$(examine_volume "$survivor") || die "$SET-$survivor cannot be recovered: $report"
   [[ "$report" != *'member: '* || "$report" = *", at $(url "$survivor")"* ]] ||
     die "the volume of $SET-$survivor has another member's data; give each pod its own volume, or run: members.sh recover POD"
   [[ "$report" != *'the recovery needs about'* ]] || die "enlarge the volume of $SET-$survivor: $report"

@@ -34,6 +34,7 @@ public sealed class Applier
     private readonly LimitApplier _limits;
     private readonly CommandResponse _response;
     private readonly AppliedDigest _digest;
+    private readonly bool _restartsDigest;
     private long _leasesGranted;
     private long _leasesRevoked;
 
@@ -55,6 +56,7 @@ public sealed class Applier
         _cluster = new ClusterApplier(_writer, store);
         _auth = new AuthApplier(_writer, store, options.Tokens);
         _digest = new AppliedDigest(_writer, store, State.Index);
+        _restartsDigest = options.RestartsDigest;
     }
 
     /// <summary>The last applied entry, including the current batch.</summary>
@@ -212,7 +214,7 @@ public sealed class Applier
         _cluster.ApplyAttributes(attributes);
         if (attributes.AuthAlignment is { } alignment)
             _auth.Align(alignment);
-        if (attributes.RestartsDigest)
+        if (attributes.RestartsDigest && _restartsDigest)
             _digest.Restart();
         if (attributes.HashState != 0)
             Marks = new StateMark(
@@ -306,6 +308,9 @@ public sealed record ApplierOptions
     public Func<RequestId, long> ResponseBytesFree { get; init; } = static _ => long.MaxValue;
 
     public LessorOptions Leases { get; init; } = new();
+
+    /// <summary>False only for a state that is never compared with a member's. A restart reads stored values.</summary>
+    public bool RestartsDigest { get; init; } = true;
 
     /// <summary>
     /// Receives the auth tokens that applied Authenticate commands assign. It outlives this applier when the store is

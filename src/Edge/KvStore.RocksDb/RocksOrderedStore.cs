@@ -135,6 +135,13 @@ public sealed class RocksOrderedStore : IOrderedStore
     public static RocksOrderedStore? OpenForReading(string directory) =>
         OpenForReading(directory, new RocksStoreOptions());
 
+    /// <summary>
+    /// Opens a damaged store for reads only. A table file that is missing or unreadable fails only the reads that need
+    /// it. Null if the directory has no store.
+    /// </summary>
+    public static RocksOrderedStore? OpenIncomplete(string directory) =>
+        OpenForReading(directory, new RocksStoreOptions { AllowsMissingFiles = true });
+
     internal static RocksOrderedStore? OpenForReading(string directory, RocksStoreOptions options)
     {
         directory = options.Pins.Resolve(directory);

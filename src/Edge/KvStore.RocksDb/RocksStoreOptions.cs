@@ -85,6 +85,9 @@ public sealed record RocksStoreOptions
     /// </summary>
     public int OpenFilesMax { get; init; } = 1024;
 
+    /// <summary>True only for <see cref="RocksOrderedStore.OpenIncomplete"/>.</summary>
+    internal bool AllowsMissingFiles { get; init; }
+
     /// <summary>
     /// Size of a table file in bytes, which is the unit of compaction. Small enough that one compaction is short, large
     /// enough that there are few files.

@@ -33,6 +33,8 @@ public sealed class MembersScriptTests : IDisposable
         fenced() { has a 5 20 20; echo 'warning: this data was refused: it is an older copy'; }
         branched() { has a 2 9 5; echo 'warning: this data was refused: it may have writes that no other member has'; }
         recovered() { has a 1 1 1000; echo 'unchanged: data is already a new cluster of one'; }
+        emptied() { has a 5 90 90; echo 'warning: this data has never had another member'; }
+        lossy() { has a 2 9 9; echo "lost key:      \"no member's data\""; echo 'warning: the recovered data will lack these keys'; }
         recover_volume() { ${volumes[$1]}; }
 
         """;
@@ -57,11 +59,13 @@ public sealed class MembersScriptTests : IDisposable
     [InlineData("'has a 4 10 10' fenced 'has a 5 30 30'", "kvstore-0 may have writes that it lacks")]
     [InlineData("fenced fenced 'has a 5 30 30'", "chose 2")]
     [InlineData("fenced empty empty", "chose 0")]
+    [InlineData("emptied 'has a 2 9 5' empty", "kvstore-0 may have started on an empty volume")]
+    [InlineData("lossy 'has a 2 8 8' empty", "the data of kvstore-0 is damaged")]
     [InlineData("empty empty empty", "restore a snapshot")]
     public async Task Recover_ChoosesTheNewestData_OrLeavesTheChoiceToTheOperator(string volumes, string expected)
     {
         var result = await _machine.PasteAsync(
-            $"{OnePod}{Reports}volumes=({volumes}); choose_survivor 0 1 2; say chose $survivor"
+            $"{OnePod}{Reports}size=3 volumes=({volumes}); choose_survivor 0 1 2; say chose $survivor"
         );
         result.Errors.Should().Contain(expected);
     }

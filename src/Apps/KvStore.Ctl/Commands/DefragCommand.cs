@@ -63,6 +63,10 @@ internal static class DefragCommand
 /// <summary>`defrag --data-dir`: rewrites the store of a stopped member without overwritten and deleted data.</summary>
 internal static class OfflineDefragCommand
 {
+    private const string DamageAdvice =
+        "\nThe store is unchanged. If it is damaged and the member has no sound peer, "
+        + "\"kvctl member recover\" saves the readable keys; its --dry-run lists the others.";
+
     public static CtlCommand Definition { get; } =
         new("defrag", "Defragments the storage of a stopped member", "--data-dir {dir}")
         {
@@ -102,9 +106,10 @@ internal static class OfflineDefragCommand
         }
         catch (StorageException refused)
         {
+            var wayOut = refused.Failure is StorageFailure.Corrupt or StorageFailure.Io ? DamageAdvice : "";
             throw new CtlException(
                 ExitCode.Error,
-                $"Failed to defragment etcd data[{directory}] ({GoText.Of(refused.Message)})"
+                $"Failed to defragment etcd data[{directory}] ({GoText.Of(refused.Message)}){wayOut}"
             );
         }
     }

@@ -55,6 +55,17 @@ public static class StoredRevisions
         return isTombstone;
     }
 
+    public static ReadOnlySpan<byte> KeyOf(ReadOnlySpan<byte> pair) => pair[KeyValueWire.KeyOf(pair, out _)];
+
+    /// <summary>Adds the current pair of a <see cref="Scan"/> to a batch, with its row of the key table.</summary>
+    /// <exception cref="StorageException">The pair is invalid.</exception>
+    public static void Copy(IStoreScan revisions, StoreBatch batch, ByteWriter scratch)
+    {
+        var position = PlaceOf(revisions.Key);
+        if (TryPut(batch, position, IsTombstone(revisions.Value), revisions.Value, scratch, out _) is { } wrong)
+            throw new StorageException(StorageFailure.Corrupt, $"the store is damaged at revision {position}: {wrong}");
+    }
+
     public static (Revision Scheduled, Revision Finished) ReadCompaction(IOrderedStore store) =>
         (
             MetaRecords.ReadRevision(store, MetaRecords.ScheduledKey),

@@ -72,7 +72,10 @@ internal sealed record MemberRestore
             );
             var store = new OpenStore(catalog.Current, ordered, mvcc);
             var applier = damage.Watch(() => makeApplier(store));
-            var starting = new StartingApplier(store, applier, platform.Changes);
+            var starting = new StartingApplier(store, applier, platform.Changes)
+            {
+                FirstSkipped = platform.FirstSkipped,
+            };
             var isBeforeMark = applier.State.Index < log.Mark;
             ApplyUnloaded(opened, starting, damage, options);
             // Drop the log's entries if they do not follow on from the store's last entry.
@@ -277,4 +280,8 @@ internal sealed record StartPlatform(
     ITraceSink Trace,
     Func<string, Action, Action> Beside,
     IChangeObserver? Changes
-);
+)
+{
+    /// <summary>The commands from this entry on are left out. Only the recovery of a damaged store sets it.</summary>
+    public LogIndex? FirstSkipped { get; init; }
+}

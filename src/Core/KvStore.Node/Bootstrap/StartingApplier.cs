@@ -25,8 +25,13 @@ internal sealed class StartingApplier
     /// </summary>
     public Applier Applier { get; }
 
+    /// <inheritdoc cref="StartPlatform.FirstSkipped"/>
+    public LogIndex? FirstSkipped { get; init; }
+
     public Reply Apply(in LogEntry entry)
     {
+        if (entry.Kind == LogEntryKind.Command && entry.Index >= FirstSkipped)
+            return Apply(new LogEntry(entry.Term, entry.Index, LogEntryKind.Empty, default));
         var batchBytes = Applier.BatchBytes;
         var reply = Applier.Apply(entry, default);
         _changes?.OnApplied(entry, _store.Mvcc.Writer.Batch.ReadFrom(batchBytes), _store.Mvcc.Writer.Current);

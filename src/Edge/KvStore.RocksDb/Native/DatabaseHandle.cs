@@ -76,7 +76,8 @@ internal sealed unsafe class DatabaseHandle : RocksHandle
         var database = new DatabaseHandle(pointer, families, options);
         try
         {
-            TableFileCheck.Run(database, directory);
+            if (!options.AllowsMissingFiles)
+                TableFileCheck.Run(database, directory);
             return database;
         }
         catch (StorageException)

@@ -61,6 +61,7 @@ internal sealed class OpenOptions : IDisposable
     public OpenOptions(RocksStoreOptions from, FamilySizes sizes, int fileCount)
     {
         Layout = sizes.Layout;
+        AllowsMissingFiles = from.AllowsMissingFiles;
         using var ownCache = from.SharedCache is null ? new CacheHandle(from.BlockCacheBytes) : null;
         var cache = ownCache ?? from.SharedCache!.Handle;
         var tables = Create(from, cache, Text(sizes.OfTables));
@@ -85,6 +86,8 @@ internal sealed class OpenOptions : IDisposable
     }
 
     public StoreLayout Layout { get; }
+
+    public bool AllowsMissingFiles { get; }
 
     public string[] FamilyNames { get; }
 
@@ -117,7 +120,9 @@ internal sealed class OpenOptions : IDisposable
         // Each full memory table has a thread, so flushes that are behind get more of the disk. RocksDB still commits
         // their tables in order (db/memtable_list.cc).
         var threads = $"max_background_flushes={from.WriteBuffersMax - 1};max_background_compactions={from.MergesMax}";
-        return CopyWith(options, $"{InsertHints};{Uncaching};{Pacing};{ManifestLimit};{threads};{settings}");
+        // Without these checks, RocksDB opens a store whose table files it cannot load. Reads still verify checksums.
+        var checks = from.AllowsMissingFiles ? "paranoid_checks=false;" : "";
+        return CopyWith(options, $"{checks}{InsertHints};{Uncaching};{Pacing};{ManifestLimit};{threads};{settings}");
     }
 
     private static unsafe OptionsHandle CopyWith(OptionsHandle defaults, string settings)

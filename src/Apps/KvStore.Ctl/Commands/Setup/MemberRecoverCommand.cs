@@ -14,6 +14,10 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class MemberRecoverCommand
 {
+    private const string EmptiedWarning =
+        "warning: this data has never had another member. If your cluster had several, this is not its data, whatever "
+        + "the term: the member has started without its disk, or on an early copy; mount the disk, or choose another member\n";
+
     private static readonly Option<string> _bump = Flag.Text(
         "--bump-revision",
         "",
@@ -22,7 +26,7 @@ internal static class MemberRecoverCommand
 
     private static readonly Option<bool> _force = Flag.Boolean(
         "--force",
-        "Recover even if other members may still serve, or disk space seems short"
+        "Recover even if other members may still serve, disk space seems short, or damage ends the log early"
     );
 
     public static Command Definition { get; } =
@@ -62,32 +66,41 @@ internal static class MemberRecoverCommand
             if (!MemberData.HasLog(files, own))
                 throw Outcome.Refusal($"there is no member's data in {given.DataDirectory}");
             using var scratch = new ScratchDirectory(given);
-            var changes = Outcome.IsDryRun(call)
-                ? null
-                : replacement.WaitingChanges.ObserveReplay(scratch.Directories, () =>
+            IChangeObserver? ObserveReplay() =>
+                replacement.WaitingChanges.ObserveReplay(scratch.Directories, () =>
                     call.Environment.Time.GetUtcNow().UtcDateTime
                 );
-            using var data = call.Progress.While(
-                () => Open(files, own, changes),
-                static () => "reading the member's keys and log"
-            );
-            call.Errors.Write(GoText.Of(Describe(data)));
+
+            var source = new RecoverySource(files, own)
+            {
+                OpenForReading = RocksOrderedStore.OpenForReading,
+                OpenIncomplete = RocksOrderedStore.OpenIncomplete,
+                Observe = Outcome.IsDryRun(call) ? static () => null : ObserveReplay,
+                OnStep = call.Stopping.ThrowIfCancellationRequested,
+            };
+            using var data = call.Progress.While(() => Open(source), static () => "reading the member's keys and log");
+            var identity = TryReadIdentity(files, given);
+            call.Errors.Write(GoText.Of(Describe(data, identity)));
             if (File.Exists(given.DiffersMarker))
                 call.Errors.Write(
                     "warning: the leader found that this member's data differs from the voters', so it may be wrong; prefer another member or a backup\n"
                 );
-            var identity = TryReadIdentity(files, given);
             if (identity?.Fence is { } fence)
                 call.Errors.Write(GoText.Of(Describe(fence)));
-            if (data.IsUnusedRestore)
+            var lostKeys = RecoveryLosses.Report(call, data, isForced: call.Line.GetValue(_force));
+            if (data is { IsUnusedRestore: true, Damage: null })
                 return Outcome.Unchanged($"{given.DataDirectory} is already a new cluster of one; start the member");
             var revision = NewRevision(data.Revision, bump, call.Environment.Time);
+            if (revision < data.RevisionMin)
+                throw Outcome.Refusal(
+                    "watchers would not notice the loss unless the revision leaps; leave out --bump-revision"
+                );
             RefuseIfOthersServe(call, data, identity?.History ?? 0, settings);
             if (RecoverySpace.Lack(files, given, data.Store.Sizes.TotalBytes) is { } lack)
                 ReportLackOfSpace(call, lack);
             var clockTerm = RestoreClock.TermAt(call.Environment.Time.GetUtcNow());
             var plan = data.Plan with { TermMin = Term.Max(data.Plan.TermMin, clockTerm) };
-            return replace(plan, revision, store =>
+            var outcome = replace(plan, revision, store =>
             {
                 var total = GoNumbers.Size((ulong)data.Store.Sizes.TotalBytes);
                 call.Progress.While(
@@ -96,6 +109,7 @@ internal static class MemberRecoverCommand
                 );
                 replacement.WaitingChanges.MarkAsContinued(store, data);
             });
+            return lostKeys == 0 ? outcome : Outcome.Changed($"{outcome.Text}; keys lost: {lostKeys}");
         });
     }
 
@@ -183,16 +197,11 @@ internal static class MemberRecoverCommand
     }
 
     /// <summary>Reads the member's data and applies its log, all in memory.</summary>
-    private static RecoveredData Open(OsFileSystem files, NodeOptions own, IChangeObserver? changes)
+    private static RecoveredData Open(RecoverySource source)
     {
         try
         {
-            return RecoveredData.Open(
-                new UnwrittenFiles(files),
-                new UnwrittenStores(RocksOrderedStore.OpenForReading),
-                own,
-                changes
-            );
+            return source.Open();
         }
         catch (StorageException failed)
         {
@@ -233,7 +242,7 @@ internal static class MemberRecoverCommand
         $"warning: this data was refused: {TopText.Printable(fence.Reason)}\n"
         + "warning: a recovery from refused data can lose acknowledged writes that another member has, even one with a lower term\n";
 
-    private static string Describe(RecoveredData data)
+    private static string Describe(RecoveredData data, Introduction? identity)
     {
         var others = data.Members.Where(member => member.Id != data.Self.Id).Select(NameOf).ToList();
         var text =
@@ -241,6 +250,8 @@ internal static class MemberRecoverCommand
             + $"other members: {(others.Count > 0 ? string.Join(", ", others) : "none")}\n"
             + $"last entry:    term {data.Last.Term}, index {data.Last.Index}\n"
             + $"revision:      {data.Revision}\n"
+            + (identity is { History: not 0 } ? $"history:       {identity.History:x}\n" : "")
+            + (data.MayBeEmptied(identity) ? EmptiedWarning : "")
             + (
                 data.HaveOthersAMajority
                     ? "warning: the other voters are a majority, and may have later writes; if they run, or start again with their old data or settings, they form a second cluster\n"

@@ -2,14 +2,14 @@ using System.Linq;
 using KvStore.Mvcc;
 using KvStore.Platform;
 using KvStore.Primitives;
+using KvStore.Protocol.Identities;
 using KvStore.StateMachine;
 
 namespace KvStore.Node;
 
 /// <summary>
 /// A stopped member's data, as the source of a new cluster: its store, with every entry of its log applied as by
-/// <see cref="ForcedCluster"/>. Opening changes the files, so pass a copy, or <see cref="UnwrittenFiles"/> and
-/// <see cref="UnwrittenStores"/>.
+/// <see cref="ForcedCluster"/>. Opening changes the files, so pass a copy, or use <see cref="RecoverySource"/>.
 /// </summary>
 public sealed class RecoveredData : IDisposable
 {
@@ -19,6 +19,7 @@ public sealed class RecoveredData : IDisposable
     private readonly MemberRestore _restored;
     private readonly ForcedCluster.Former _former;
     private readonly StoreBatch _batch = new();
+    private IOrderedStore? _damagedStore;
 
     private RecoveredData(MemberRestore restored, ForcedCluster.Former former) =>
         (_restored, _former) = (restored, former);
@@ -47,6 +48,26 @@ public sealed class RecoveredData : IDisposable
         }
     }
 
+    /// <summary>Says how the log has lost its end. Null if the log is complete.</summary>
+    public string? LostLogEnd => _restored.LostEnd;
+
+    /// <summary>The first failed read of the store. Null if the store is sound.</summary>
+    public string? Damage { get; private set; }
+
+    /// <summary>True if a stored version is unreadable. <see cref="Fill"/> then copies only current versions.</summary>
+    public bool HasLostVersions => Values is { LostVersions: > 0 };
+
+    /// <summary>
+    /// The entry that needs an unreadable value. Its command and all later ones are left out. Null if all are applied.
+    /// </summary>
+    public LogIndex? FirstSkipped { get; private init; }
+
+    /// <summary>
+    /// The lowest revision for <see cref="Fill"/>. After a loss, even a watch that waits for the next revision must
+    /// find it compacted, so that its client lists the keys again.
+    /// </summary>
+    public Revision RevisionMin => HasLostVersions ? Revision.Next.Next : Revision;
+
     public IReadOnlyList<Alarm> Alarms => _restored.Applier.Alarms.Alarms;
 
     /// <summary>
@@ -68,12 +89,25 @@ public sealed class RecoveredData : IDisposable
     public bool IsUnusedRestore =>
         Members.Count == 1 && Last.Term == FoundingLog.Term && _restored.Applier.Cluster.Id != default;
 
+    /// <summary>Null unless the store's values are read around damage.</summary>
+    internal ReadableValues? Values { get; set; }
+
+    private MvccReader Keys => _restored.Store.Mvcc.Writer;
+
     /// <exception cref="StorageException">The data is damaged, or its member was removed.</exception>
     public static RecoveredData Open(
         IFileSystem files,
         IOrderedStoreProvider stores,
         NodeOptions copy,
         IChangeObserver? changes = null
+    ) => Open(files, stores, copy, changes, new ReplayProgress());
+
+    internal static RecoveredData Open(
+        IFileSystem files,
+        IOrderedStoreProvider stores,
+        NodeOptions copy,
+        IChangeObserver? changes,
+        ReplayProgress progress
     )
     {
         static Action AtOnce(string name, Action work)
@@ -82,16 +116,49 @@ public sealed class RecoveredData : IDisposable
             return static () => { };
         }
 
+        // Responses and the digest would read values, which may be damaged. A recovery needs neither.
+        var applying = copy.Applier with { IsAwaitedHere = static _ => false, RestartsDigest = false };
         var restored = MemberRestore.Open(
-            new StartPlatform(files, stores, NoTrace.Instance, AtOnce, changes),
+            new StartPlatform(files, stores, NoTrace.Instance, AtOnce, changes)
+            {
+                FirstSkipped = progress.FirstSkipped,
+            },
             copy with
             {
                 ForcesNewCluster = true,
             },
             BootstrapPlan.Restart,
-            store => new Applier(store.Mvcc, store.Store, copy.Applier, NoTrace.Instance)
+            store => progress.Applier = new Applier(store.Mvcc, store.Store, applying, NoTrace.Instance)
         );
-        return new RecoveredData(restored, restored.Former!);
+        return new RecoveredData(restored, restored.Former!) { FirstSkipped = progress.FirstSkipped };
+    }
+
+    /// <summary>
+    /// True if the data knows of no other member, present or former, and no operator has restored it. The first member
+    /// of a grown cluster has such data after a start without its disk, and each restart raises its term.
+    /// </summary>
+    /// <param name="identity">The content of the directory's <see cref="IdentityFile"/>, if it is readable.</param>
+    public bool MayBeEmptied(Introduction? identity)
+    {
+        var isRestored = IsUnusedRestore || identity is { RestoredAt: not 0 };
+        return Members.Count == 1 && _former.Members.Removed.Count == 0 && !isRestored;
+    }
+
+    /// <summary>Reports the keys whose current value is unreadable, in key order, and returns their number.</summary>
+    public long ListLostKeys(Action<ReadOnlySpan<byte>> onKey)
+    {
+        if (!HasLostVersions)
+            return 0;
+        var count = 0L;
+        for (var cursor = Keys.Seek([0], [0], Revision.Zero); cursor.MoveNext(); )
+        {
+            if (!Values!.IsLost(cursor.Version.Modified))
+                continue;
+            onKey(cursor.Key);
+            count++;
+        }
+
+        return count;
     }
 
     /// <summary>
@@ -100,13 +167,13 @@ public sealed class RecoveredData : IDisposable
     /// </summary>
     /// <param name="store">The target. The caller must flush it.</param>
     /// <param name="revision">
-    /// At least <see cref="Revision"/>. If it is higher, all lower revisions are compacted.
+    /// At least <see cref="RevisionMin"/>. If it is higher, all lower revisions are compacted.
     /// </param>
     /// <param name="onStep">Called often. It may throw to end the work.</param>
     public void Fill(IOrderedStore store, Revision revision, Action onStep)
     {
         Check.That(
-            revision >= Revision && revision <= StoredRevisions.RevisionMax,
+            revision >= RevisionMin && revision <= StoredRevisions.RevisionMax,
             "a recovery keeps or raises the revision"
         );
         var scratch = new ByteWriter();
@@ -114,13 +181,9 @@ public sealed class RecoveredData : IDisposable
         {
             while (scan.MoveNext())
             {
-                var position = StoredRevisions.PlaceOf(scan.Key);
-                var isTombstone = StoredRevisions.IsTombstone(scan.Value);
-                if (StoredRevisions.TryPut(_batch, position, isTombstone, scan.Value, scratch, out _) is { } wrong)
-                    throw new StorageException(
-                        StorageFailure.Corrupt,
-                        $"the store is damaged at revision {position}: {wrong}"
-                    );
+                // If a lost value or deletion were just left out, the version before it would become current.
+                if (!HasLostVersions || IsCurrent(scan))
+                    StoredRevisions.Copy(scan, _batch, scratch);
                 WriteWhenFull(store, onStep);
             }
         }
@@ -139,7 +202,19 @@ public sealed class RecoveredData : IDisposable
     {
         Store.Dispose();
         _restored.Log.Dispose();
+        _damagedStore?.Dispose();
     }
+
+    /// <summary>Records the damage, and takes over the damaged store, which stays open as long as this data.</summary>
+    internal void OnDamage(string damage, IOrderedStore? store)
+    {
+        Damage = damage;
+        _damagedStore = store;
+    }
+
+    private bool IsCurrent(IStoreScan revisions) =>
+        Keys.TryGet(StoredRevisions.KeyOf(revisions.Value), Revision.Zero, out var current)
+        && current.Modified == StoredRevisions.PlaceOf(revisions.Key);
 
     private void CopyTable(byte table, IOrderedStore store, Action onStep)
     {
