@@ -32,12 +32,34 @@ public sealed class StorySearchTests
     [InlineData("found together; stop all; boot m1 without its disk; restore m2 alone; boot m3 without its disk")]
     [InlineData("found together; recover m1; remove and add m2; revert m1 by one step; revert m1 by one step")]
     [InlineData("grow from m1; recover m1; remove and add m2; remove and add m3; revert m1 to when it was alone")]
+    [InlineData("grow from m1; revert m2 to the common copy; boot m1 without its disk; remove and add m3")]
     public void LongerStory_KeepsTheRules(string text)
     {
         var result = Story.Play(StoryPlot.TryParse(text)!, seed: 1);
 
         result.Failure.Should().BeNull();
         result.Reached.Should().ContainKey("a directory was fenced");
+    }
+
+    /// <summary>The emptied member serves alone, and its restarts have raised its term above the real one.</summary>
+    [Fact]
+    public void Advice_NeverPrefersAnEmptiedMember()
+    {
+        const string Text =
+            "grow from m1; stop all; boot m1 without its disk; stop m1; start m1; stop m1; start all; stop m3";
+
+        var result = Story.Play(StoryPlot.TryParse(Text)!, seed: 1);
+
+        result.Failure.Should().BeNull();
+        result.Reached.Should().ContainKey("way out: recover");
+    }
+
+    [Fact]
+    public void RemovedMember_BesideAnEmptiedOne_IsNotAddedToIt()
+    {
+        const string Text = "grow from m1; remove and add m2; revert m2 to the common copy; boot m1 without its disk";
+
+        Story.Play(StoryPlot.TryParse(Text)!, seed: 1).Failure.Should().BeNull();
     }
 
     [Fact]

@@ -33,6 +33,9 @@ internal sealed class StoryDirectory(DataDirectory data)
     /// <summary>The machines that have objected to this fenced directory, with the member that ran on each.</summary>
     public Dictionary<Machine, MemberId> Objectors { get; private init; } = [];
 
+    /// <inheritdoc cref="TrueLog.IsAccident"/>
+    public bool IsAccident => Log?.History.IsAccident == true;
+
     public bool IsRemoved => Log?.History.Removed.Contains(Member) == true;
 
     /// <summary>True if an operator has made this directory for its member, and no other has taken its place.</summary>

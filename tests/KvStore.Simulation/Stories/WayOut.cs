@@ -16,6 +16,17 @@ internal sealed class WayOut(Story story)
         "replace that member",
     ];
 
+    /// <summary>
+    /// The directories in which a member has begun a cluster without its disk. If a step of the story has added another
+    /// member to such a cluster, an operator has chosen that cluster without any advice, so it does not count.
+    /// </summary>
+    private readonly List<StoryDirectory> _emptied =
+    [
+        .. story
+            .Machines.Select(static machine => machine.Directory)
+            .Where(static directory => directory.IsAccident && directory.Log!.Newest.Count == 1),
+    ];
+
     private SimulatedWorld World => story.World;
 
     public void Check()
@@ -36,10 +47,16 @@ internal sealed class WayOut(Story story)
     {
         World.Note($"WAY OUT for {machine}");
         var serving = story.Operator.ServingWithout(machine);
+        var isRemoved = machine.Directory.IsRemoved || text.Contains(Remedies.AfterRemoval, StringComparison.Ordinal);
+        // An operator who is told to check the mounts does not take an emptied member for the cluster. A removed member
+        // leaves it to the operator which cluster it joins.
+        var checksMounts = isRemoved || text.Contains("mount", StringComparison.Ordinal);
+        if (serving is not null && checksMounts && LooksEmptied(serving))
+            serving = null;
         if (serving is null)
         {
             // A removed member is no part of its cluster, so it need not say how to revive that cluster.
-            if (machine.Directory.IsRemoved || text.Contains(Remedies.AfterRemoval, StringComparison.Ordinal))
+            if (isRemoved)
                 return;
             serving = RecoverNewest(machine, text);
         }
@@ -55,7 +72,9 @@ internal sealed class WayOut(Story story)
         MustName(refused, text, ["kvctl member recover"]);
         story.Operator.Do(new StoryStep(StoryAction.Stop, 0));
         var directories = story.Machines.Select(static machine => machine.Directory).ToList();
-        var newest = story.Machines.MaxBy(LastEntryOf)!;
+        var withData = story.Machines.Where(static machine => LastEntryOf(machine) != default);
+        var newest = withData.MaxBy(static machine => (!LooksEmptied(machine), LastEntryOf(machine)))
+            ?? story.Machines[0];
         var source = newest.Directory;
         if (LastEntryOf(newest) == default)
         {
@@ -94,6 +113,13 @@ internal sealed class WayOut(Story story)
         return data is null ? default : (data.Last.Term.Value, data.Last.Index.Value);
     }
 
+    /// <summary>True if --dry-run warns that the member may have started without its disk.</summary>
+    private static bool LooksEmptied(StoryMachine machine)
+    {
+        using var data = StoryOperator.TryOpen(machine.Directory);
+        return data?.MayBeEmptied(new IdentityFile(machine.Directory.Data.Disk, Story.Options).Read()) == true;
+    }
+
     private void MustName(StoryMachine machine, string text, string[] wordings)
     {
         if (!wordings.Any(text.Contains))
@@ -106,11 +132,15 @@ internal sealed class WayOut(Story story)
             World.Fail($"FENCE-3: {machine} does not serve after this advice: {text}");
     }
 
-    /// <summary>No warning excuses the loss of a write from the log with which the operator has continued.</summary>
+    /// <summary>
+    /// No warning excuses the loss of a write from the log with which the operator has continued. Nor does a warning
+    /// excuse advice that gives up a real cluster's writes for the cluster that a member began without its disk.
+    /// </summary>
     private void MustKeepOrWarn(StoryDirectory directory, StoryDirectory source, List<int> kept, string text)
     {
         var isContinued = directory == source || (directory.Log is not null && directory.Log == source.Log);
-        var isWarnedOf = !isContinued && text.Contains("may have writes", StringComparison.Ordinal);
+        var prefersEmptied = _emptied.Contains(source) && !directory.IsAccident;
+        var isWarnedOf = !isContinued && !prefersEmptied && text.Contains("may have writes", StringComparison.Ordinal);
         if (!isWarnedOf && directory.Writes.Except(kept).ToList() is [var lost, ..])
             World.Fail($"FENCE-3: write {lost} is lost after this advice: {text}");
     }

@@ -27,7 +27,8 @@ public static class Remedies
     public const string FindData = $"check --data-dir and its mount; if the data is lost, {AfterRefusal}";
 
     /// <summary>The advice for two members of different histories, which refuse each other and keep running.</summary>
-    public const string ChooseSide = $"stop the one whose data you do not want. To use it again, {AfterRefusal}";
+    public const string ChooseSide =
+        $"check that each has its disk mounted, or else stop the one whose data you do not want. To use it again, {AfterRefusal}";
 
     /// <summary>A removed member's data may be the only copy of writes that its cluster has lost.</summary>
     public const string AfterRemoval =

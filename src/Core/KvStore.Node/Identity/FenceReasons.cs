@@ -47,7 +47,8 @@ internal static class FenceReasons
         + ContinueWith(objector);
 
     public static string ContinueWith(string member) =>
-        $"If the other members have no majority, stop all, and run \"kvctl member recover\" for {member}, "
+        "Check that each member has its disk mounted. "
+        + $"If the other members have no majority, stop all, and run \"kvctl member recover\" for {member}, "
         + "unless --dry-run shows newer data on another member";
 
     public static string Diverged(MemberId self) =>
@@ -55,7 +56,8 @@ internal static class FenceReasons
 
     public static string LogDiffers(MemberId self, string why) =>
         $"the log of member {self} does not match the cluster's ({why}). Keep its data directory, which may have writes "
-        + "that no other member has. If the other members serve, replace that member. If they have no majority, stop all, "
+        + "that no other member has. Check that each member has its disk mounted. "
+        + "If the other members serve, replace that member. If they have no majority, stop all, "
         + "and run \"kvctl member recover\" for the member whose data you want (--dry-run shows what each has)";
 
     public static string Swapped(Member owner, MemberId described, string name) =>
