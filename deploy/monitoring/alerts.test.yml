@@ -293,6 +293,23 @@ tests:
           - {labels: '{alertname="ArchiveHasGap", instance="restarted"}', value: 1}
       - {expr: ALERTS, eval_time: 90m, exp_samples: []}
 
+  - name: repeated restarts fire, but not one crash, an upgrade or a new directory
+    interval: 5m
+    input_series:
+      - {series: 'kvstore_unexpected_ends_total{job="kvstore", instance="crashing"}', values: 7 8 9x24}
+      - {series: 'kvstore_unexpected_ends_total{job="kvstore", instance="once"}', values: 7 8x25}
+      - {series: 'kvstore_unexpected_ends_total{job="kvstore", instance="rebuilt"}', values: 7 0x25}
+      - {series: 'process_start_time_seconds{job="kvstore", instance="full-disk"}', values: 0 1 2 3 4x22}
+      - {series: 'process_start_time_seconds{job="kvstore", instance="upgraded"}', values: 0 1 2x24}
+      - {series: 'process_start_time_seconds{job="other", instance="no-member"}', values: 0+1x26}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="MemberRestarts", instance="crashing"}', value: 1}
+          - {labels: '{alertname="MemberRestarts", instance="full-disk"}', value: 1}
+      - {expr: ALERTS, eval_time: 90m, exp_samples: []}
+
   - name: backups fire if they fail, are not started or are suspended, whatever their schedule
     interval: 5m
     input_series:

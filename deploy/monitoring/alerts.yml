@@ -20,6 +20,15 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#memberdown'
+      - alert: MemberRestarts
+        # A member on a full disk cannot count its ends, so starts count too. An upgrade or a new setting takes fewer.
+        expr: >-
+          changes(process_start_time_seconds{job=~".*(kvstore|etcd).*"}[30m]) >= 4
+          or kvstore_unexpected_ends_total - min_over_time(kvstore_unexpected_ends_total[1h]) >= 2
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps restarting."
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#memberrestarts'
       - alert: MemberMissing
         expr: job:members:count - (count by (job) (up{job=~".*(kvstore|etcd).*"}) or 0 * job:members:count) > 0
         for: 5m

@@ -15,6 +15,7 @@ public sealed partial class WallClockTests
         ["NodeSetup.cs"] = "the first term of a forced cluster is made from the date",
         ["FileArchiveStore.cs"] = "the age of files that a crash has left",
         ["AuditLine.cs"] = "a date that is written",
+        ["RunRecord.cs"] = "a date that is written",
         ["AuditQueue.cs"] = "a date that is written",
         ["CallRecorder.cs"] = "a date that is written",
         ["SlowRequests.cs"] = "a date that is written",

@@ -4,9 +4,9 @@ using System.Diagnostics;
 namespace KvStore.Grpc;
 
 /// <summary>
-/// Runs a read that may hang, such as of a file on a dead mount, on its own thread. Callers wait asynchronously, with a
-/// timeout. Callers that arrive during a read share the next read. While a read hangs, callers do not wait at all.
-/// Thread-safe.
+/// Runs a read that may hang, such as of a file on a dead mount, outside the thread pool. Callers wait asynchronously,
+/// with a timeout. Callers that arrive during a read share the next read. While a read hangs, callers do not wait at
+/// all. Thread-safe.
 /// </summary>
 /// <remarks>
 /// A system call cannot be cancelled, and may keep hanging after the file was replaced. So a hanging thread is
@@ -19,13 +19,12 @@ namespace KvStore.Grpc;
 public sealed class BackgroundRead<T>(Func<T?, T> read, TimeSpan patience)
     where T : class
 {
-    /// <summary>The thread ends after this time without a caller, so nobody has to dispose it.</summary>
-    private static readonly TimeSpan _idleMax = TimeSpan.FromSeconds(5);
-
     private readonly object _lock = new();
     private volatile T? _last;
     private TaskCompletionSource? _next;
-    private Thread? _thread;
+
+    /// <summary>Identifies the thread that reads now. Null if none does.</summary>
+    private object? _reader;
     private long? _readsSince;
     private int _abandoned;
     private bool _hangs;
@@ -79,20 +78,19 @@ public sealed class BackgroundRead<T>(Func<T?, T> read, TimeSpan patience)
                 : patience;
             if (_readsSince is { } since && Stopwatch.GetElapsedTime(since) > patience * Math.Pow(2, _abandoned + 1))
             {
-                _thread = null;
+                _reader = null;
                 _readsSince = null;
                 _abandoned++;
             }
-            else if (_hangs && _thread is not null)
+            else if (_hangs && _reader is not null)
                 return null;
-            if (_thread is null)
+            if (_reader is null)
             {
-                var thread = new Thread(Run) { Name = "file read", IsBackground = true };
-                thread.UnsafeStart();
-                _thread = thread;
+                var reader = new object();
+                _ = BlockingWork.RunAsync(() => Run(reader));
+                _reader = reader;
             }
 
-            Monitor.Pulse(_lock);
             _next ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
             return _next.Task;
         }
@@ -109,45 +107,43 @@ public sealed class BackgroundRead<T>(Func<T?, T> read, TimeSpan patience)
         }
     }
 
-    private void Run()
+    private void Run(object reader)
     {
-        while (TakeNext() is { } done)
+        while (TakeNext(reader) is { } done)
         {
             try
             {
-                Finish(done, read(_last), failure: null);
+                Finish(reader, done, read(_last), failure: null);
             }
             catch (Exception failure)
             {
-                Finish(done, result: null, failure);
+                Finish(reader, done, result: null, failure);
             }
         }
     }
 
-    private TaskCompletionSource? TakeNext()
+    private TaskCompletionSource? TakeNext(object reader)
     {
         lock (_lock)
         {
-            if (_thread != Thread.CurrentThread)
+            if (_reader != reader)
                 return null;
-            if (_next is null)
-                Monitor.Wait(_lock, _idleMax);
             var next = _next;
             _next = null;
             if (next is null)
-                _thread = null;
+                _reader = null;
             else
                 _readsSince = Stopwatch.GetTimestamp();
             return next;
         }
     }
 
-    private void Finish(TaskCompletionSource done, T? result, Exception? failure)
+    private void Finish(object reader, TaskCompletionSource done, T? result, Exception? failure)
     {
         lock (_lock)
         {
             // Ignore an abandoned thread's result, which may be outdated.
-            if (_thread != Thread.CurrentThread)
+            if (_reader != reader)
                 return;
             _last = result ?? _last;
             _readsSince = null;

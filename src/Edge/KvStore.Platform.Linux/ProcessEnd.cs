@@ -9,6 +9,11 @@ namespace KvStore.Platform.Linux;
 /// </summary>
 public static class ProcessEnd
 {
+    private const int AlarmSignal = 14;
+
+    /// <summary>An alarm stays set after its step, so it must leave time for the exit.</summary>
+    private static readonly TimeSpan _spareTime = TimeSpan.FromSeconds(1);
+
     /// <summary>
     /// Runs <paramref name="last"/>, such as writing the log, and exits. Waits at most <paramref name="limit"/>,
     /// because that work may need the disk that hangs.
@@ -16,14 +21,55 @@ public static class ProcessEnd
     [DoesNotReturn]
     public static void Now(int code, Action last, TimeSpan limit)
     {
-        var finishing = new Thread(() => last()) { Name = "last lines", IsBackground = true };
-        finishing.Start();
-        finishing.Join(limit);
+        TryWithin(limit, last);
         Exit(code);
     }
 
     [DoesNotReturn]
     public static void Now(int code) => Exit(code);
+
+    /// <summary>
+    /// Runs one of the last steps of a process, and returns false if the step still runs after the limit. An exception
+    /// of the step is dropped, because the process must end with its own exit code.
+    /// </summary>
+    public static bool TryWithin(TimeSpan limit, Action step)
+    {
+        try
+        {
+            var thread = new Thread(() => RunQuietly(step)) { Name = "last steps", IsBackground = true };
+            thread.Start();
+            return thread.Join(limit);
+        }
+        catch (OutOfMemoryException)
+        {
+            // The system allows no further thread.
+            KillAfter(limit + _spareTime);
+            RunQuietly(step);
+            return true;
+        }
+    }
+
+    /// <summary>Lets the kernel end the process with SIGALRM after this time. It needs no thread.</summary>
+    public static void KillAfter(TimeSpan limit)
+    {
+        _ = Libc.SetSignal(AlarmSignal, handler: 0);
+        _ = SetAlarm((uint)Math.Ceiling(limit.TotalSeconds));
+    }
+
+    private static void RunQuietly(Action step)
+    {
+        try
+        {
+            step();
+        }
+        catch (Exception)
+        {
+            // There is no place left to report this.
+        }
+    }
+
+    [DllImport("libc", EntryPoint = "alarm")]
+    private static extern uint SetAlarm(uint seconds);
 
     [DoesNotReturn]
     [DllImport("libc", EntryPoint = "_exit")]

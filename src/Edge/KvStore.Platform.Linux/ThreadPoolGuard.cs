@@ -28,6 +28,12 @@ public sealed class ThreadPoolGuard : IDisposable
     /// </summary>
     private const int IdleChecksAfterTick = 3;
 
+    /// <summary>The reserve of threads is started after this many checks, so that it does not slow the start.</summary>
+    private const int ChecksBeforeReserve = 50;
+
+    /// <summary>How long starting the reserve may hold the pool's threads. It usually takes a millisecond.</summary>
+    private static readonly TimeSpan _reserveTimeMax = TimeSpan.FromMilliseconds(100);
+
     /// <summary>Threads added at once.</summary>
     private const int Step = 8;
 
@@ -117,8 +123,11 @@ public sealed class ThreadPoolGuard : IDisposable
         var stuck = 0;
         var idle = 0;
         var before = (Completed: 0L, Paused: TimeSpan.Zero);
+        var checks = 0L;
         while (!_isStopped)
         {
+            if (++checks == ChecksBeforeReserve)
+                StartReserve(added);
             if (idle < IdleChecks)
             {
                 _wake.Wait(_checkInterval);
@@ -168,6 +177,31 @@ public sealed class ThreadPoolGuard : IDisposable
 
         if (added > 0)
             TakeBack();
+    }
+
+    /// <summary>
+    /// Makes the pool start its usual threads and one step more. The pool starts threads only when it needs them, and
+    /// ends the process if the system then allows none. The server tells the runtime to keep these threads.
+    /// </summary>
+    private void StartReserve(int added)
+    {
+        var wanted = _ownWorkers + Step;
+        // The event is not disposed, because a work item may begin late. It holds no handle.
+        var allStarted = new ManualResetEventSlim(initialState: false, spinCount: 0);
+        ThreadPool.SetMinThreads(Math.Max(wanted, _ownWorkers + added), _ports);
+        for (var i = 0; i < wanted; i++)
+            ThreadPool.UnsafeQueueUserWorkItem(_ => HoldThread(), state: null);
+        allStarted.Wait(_reserveTimeMax);
+        allStarted.Set();
+        if (added == 0)
+            TakeBack();
+
+        void HoldThread()
+        {
+            if (ThreadPool.ThreadCount >= wanted)
+                allStarted.Set();
+            allStarted.Wait();
+        }
     }
 
     private void Rest()

@@ -99,6 +99,11 @@ internal static class FindingsPage
             Warning,
             $"More than {Percent(Of("HealthChecks.DescriptorsRatioMax"))} of the file descriptors or client connections are in use."
         ),
+        [Ailment.MemberRestarts] = (
+            "notice",
+            $"A member has started within {Time(Of("RestartChecks._noticeTime"))}, and its last run did not end with an orderly stop. "
+                + $"After a crash, this is a warning for {Time(Of("RestartChecks._warningTime"))}."
+        ),
         [Ailment.LeaderChangesOften] = (
             Warning,
             $"Since a member's start, the leader has changed at least {Count(Of("SpeedChecks.LeaderChangesMax"))} times in every "

@@ -9,11 +9,11 @@ namespace KvStore.Ctl.Tests;
 internal sealed record Consultation(int ExitCode, string Output)
 {
     /// <summary>
-    /// Groups of `kvctl doctor` findings that tests ignore, because a test machine may be slow or full, and test
-    /// members run without TLS or users. The tests of these findings do not ignore them.
+    /// Groups of `kvctl doctor` findings that tests ignore, because a test machine may be slow or full, tests kill
+    /// members, and members run without TLS or users. The tests of these findings do not ignore them.
     /// </summary>
     public const string Slow = "LogSyncSlow,StoreWriteSlow,PeersSlow," + Machine,
-        Machine = "LeaderChangesOften,DiskLow,DiskBusy",
+        Machine = "LeaderChangesOften,DiskLow,DiskBusy,MemberRestarts",
         Open = "NoTls,NoAuthentication";
 
     /// <summary>

@@ -315,6 +315,32 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
     }
 
     [Theory]
+    [InlineData("crashed", 60, "Warning MemberRestarts")]
+    [InlineData("crashed", 4000, "Notice MemberRestarts")]
+    [InlineData("crashed", 90_000, "")]
+    [InlineData("failed", 60, "Notice MemberRestarts")]
+    [InlineData("killed", 60, "Notice MemberRestarts")]
+    [InlineData("rebooted", 60, "Notice MemberRestarts")]
+    [InlineData("stopped", 60, "")]
+    [InlineData("unknown", 60, "")]
+    public void LastRun_ThatEndedUnexpectedly_IsReportedForADay(string how, int secondsAgo, string expected)
+    {
+        var started = FormattableString.Invariant($"process_start_time_seconds {Started(secondsAgo).Item2}");
+        var page = new MetricsPage($"{started}\nkvstore_last_run_end{{how=\"{how}\"}} 1\n");
+        var restarted = Listed(1, isUp: true) with { Reading = Sound(1) with { Metrics = page } };
+
+        var findings = JudgeListed(restarted, Listed(2, isUp: true), Listed(3, isUp: true)).Findings;
+
+        string.Concat(
+                from found in findings
+                where found.Name == "MemberRestarts"
+                select $"{found.Severity} {found.Name}"
+            )
+            .Should()
+            .Be(expected);
+    }
+
+    [Theory]
     [InlineData("https://kvstore-0.kvstore-peers.prod.svc:2380", "Notice FoundingAllowed")]
     [InlineData("https://10.0.0.1:2380", "Warning FoundingAllowed")]
     public void FoundingAllowed_InTheChart_IsOnlyANotice(string peerUrl, string expected)

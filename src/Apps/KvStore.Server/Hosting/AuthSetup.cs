@@ -45,10 +45,14 @@ internal sealed class AuthSetup : IDisposable
     public CallerSecurity Security { get; }
 
     /// <summary>Watches the files of the JWT keys until <paramref name="stopping"/> is cancelled.</summary>
-    public void Start(CancellationToken stopping)
+    public void Start(JobSupervisor jobs, CancellationToken stopping)
     {
         if (_signed is not null && _files is not null)
-            _ = new SigningKeyWatch(_files, _signed, _logger).RunAsync(_fingerprint, stopping);
+            jobs.Start(
+                "jwt-key-reload",
+                new SigningKeyWatch(_files, _fingerprint, _signed, _logger).RunAsync,
+                stopping
+            );
     }
 
     /// <summary>

@@ -92,6 +92,7 @@ internal sealed class KvServer : IAsyncDisposable
             await TransferLeadershipAsync(node);
         await _stopping.CancelAsync();
         await _clientStartup;
+        await _parts.Jobs.WaitForEndAsync();
         await _parts.Probes.DisposeAsync();
         if (_clientListeners is not null)
             await _clientListeners.DisposeAsync();
@@ -141,7 +142,7 @@ internal sealed class KvServer : IAsyncDisposable
         var member = BuildAround(node, lateNetwork);
         var verification = new TakeoverVerification(_parts, member);
         await member.Peers.StartAsync();
-        _parts.WarmUp.Start(() => _parts.Pins.Resolve(node.StorePath), _stopping.Token);
+        _parts.WarmUp.Start(_parts.Jobs, () => _parts.Pins.Resolve(node.StorePath), _stopping.Token);
 
         var exit = new MemberExit(_parts, member, _ending);
         _threadPool = ThreadPoolGuard.Start();
@@ -155,9 +156,10 @@ internal sealed class KvServer : IAsyncDisposable
         // comparison is about to repair.
         if (!verification.IsDue)
             await maintenance.CheckAsync(stop);
-        maintenance.Start(_stopping.Token);
-        _parts.Auth.Start(_stopping.Token);
-        _ = new MemoryTrimmer(_parts.Descriptors.Clients, _parts.Memory, Logger).RunAsync(_stopping.Token);
+        maintenance.Start(_parts.Jobs, _stopping.Token);
+        _parts.Auth.Start(_parts.Jobs, _stopping.Token);
+        var trimmer = new MemoryTrimmer(_parts.Descriptors.Clients, _parts.Memory, Logger);
+        _parts.Jobs.Start("memory-trim", trimmer.RunAsync, _stopping.Token);
         var clients = new ClientStartup(_parts, member, _clientListeners, wasConverted: _takeover is not null);
         _clientStartup = clients.RunAsync(_ending, _stopping.Token);
         if (verification.IsDue)
@@ -220,6 +222,7 @@ internal sealed class KvServer : IAsyncDisposable
             OnReadFailed = OnReadFailed,
         };
         _node = await NodeSetup.StartAsync(_parts, dependencies, stop);
+        RunRecord.OfProcess.NoteOpened();
         _spaceRelease = SpaceRelease.Start(NodeSetup.FileDirectories(_parts), _parts.Descriptors.HeldFiles);
         return _node;
     }
@@ -229,7 +232,7 @@ internal sealed class KvServer : IAsyncDisposable
         await _parts.Probes.StartAsync("converting the data directory of etcd");
         var stores = new RocksOrderedStoreProvider(_parts.Store);
         await _parts.Probes.DuringAsync(takeover.ConvertAsync(stores, stop));
-        _ = takeover.ReleaseRemovedFilesAsync(_stopping.Token);
+        _parts.Jobs.Start("etcd-file-release", takeover.ReleaseRemovedFilesAsync, _stopping.Token);
     }
 
     /// <summary>

@@ -28,7 +28,6 @@ internal static class MemberProcess
     {
         MemberMemory.LimitHeaps(options.Memory);
         var logger = stop.OpenLog(options);
-        _logsErrorsToStandardError = LogSetup.WritesToStandardError(options) && logger.IsEnabled(LogEventLevel.Error);
         logger.Info("starting KvStore", ("release", HelpText.Release), ("etcd-version", HelpText.ApiVersion));
         if (options.ConfigFilePath is { } path)
             logger.Info(
@@ -52,6 +51,7 @@ internal static class MemberProcess
         {
             var code = await ServeAsync(options, logger, ending, stop);
             logger.Info("stopped");
+            RunRecord.OfProcess.EndAsStopped();
             return code;
         }
         catch (Exception exception)
@@ -81,6 +81,17 @@ internal static class MemberProcess
         }
     }
 
+    /// <summary>
+    /// Makes an unhandled exception on any thread end the process as <see cref="Crash"/> does. Proxies call this too.
+    /// </summary>
+    public static void CatchAllFaults(ServerOptions options, ILogger logger)
+    {
+        _logsErrorsToStandardError = LogSetup.WritesToStandardError(options) && logger.IsEnabled(LogEventLevel.Error);
+        AppDomain.CurrentDomain.UnhandledException += (_, unhandled) =>
+            Crash(logger, Thread.CurrentThread.Name ?? "main", (Exception)unhandled.ExceptionObject);
+        FatalSignals.Prepare();
+    }
+
     public static void WarnOfSettings(ServerOptions options, ILogger logger)
     {
         foreach (var warning in options.Warnings)
@@ -92,9 +103,9 @@ internal static class MemberProcess
     }
 
     /// <summary>
-    /// Ends the process after an exception in a node thread (lane), or if the store cannot be read. The state in memory
-    /// may be wrong, so the leadership is not transferred and nothing is flushed. The supervisor restarts the member,
-    /// which recovers from its log. Standard error gets the reason once, wherever log lines go.
+    /// Ends the process after an exception in a lane or on another thread, which <paramref name="lane"/> names. The
+    /// state in memory may be wrong, so the leadership is not transferred and nothing is flushed. The supervisor
+    /// restarts the member, which recovers from its log. Standard error gets the reason once, wherever log lines go.
     /// </summary>
     [DoesNotReturn]
     public static void Crash(ILogger logger, string lane, Exception exception)
@@ -105,6 +116,8 @@ internal static class MemberProcess
         var message = exception switch
         {
             StorageException => "the storage failed; the process is stopping",
+            OutOfMemoryException when IsOfThreadStart(exception) =>
+                "cannot start a thread; the process is stopping: raise the limit of tasks of its user, unit or pod",
             OutOfMemoryException => $"out of memory; the process is stopping: {MoreMemory}",
             _ => "internal error; the process is stopping",
         };
@@ -113,8 +126,14 @@ internal static class MemberProcess
             logger.Fail(null, message, ("lane", lane), ("error", exception.Message));
         else
             logger.Fail(exception, message, ("lane", lane));
+        var detail = exception is StorageException ? exception.Message : exception.ToString();
+        RunRecord.OfProcess.EndAsFailed($"{message}: on thread \"{lane}\": {detail}");
         End(logger, _logsErrorsToStandardError ? null : $"{message}: {exception.Message}");
     }
+
+    /// <summary>.NET reports the system's limit on threads as a lack of memory.</summary>
+    private static bool IsOfThreadStart(Exception exception) =>
+        exception.StackTrace?.Contains("at System.Threading.Thread.Start", StringComparison.Ordinal) == true;
 
     [DoesNotReturn]
     private static void End(ILogger logger, string? reason) =>
@@ -183,6 +202,7 @@ internal static class MemberProcess
     private static void Refuse(ServerOptions options, ILogger logger, string reason)
     {
         logger.FatalEvent("the member cannot start", [("error", reason), .. options.RepairAdviceFields]);
+        RunRecord.OfProcess.EndAsRefused(reason);
         if (!LogSetup.WritesToStandardError(options))
             Console.Error.WriteLine(reason);
     }

@@ -32,7 +32,7 @@ internal sealed class PeriodicMaintenance(
         logger.Info("initial corruption checking passed; no corruption", ("member-id", node.Status.Self.ToString()));
     }
 
-    public void Start(CancellationToken stopping)
+    public void Start(JobSupervisor jobs, CancellationToken stopping)
     {
         _check.OnCorrupt = LogCorrupt;
         _check.OnChecked = LogChecked;
@@ -45,29 +45,30 @@ internal sealed class PeriodicMaintenance(
             );
         services.Comparison.OnAligned = LogAligned;
         services.Digests.OnChanged = LogDigests;
-        LogIfFails("the comparison of applied changes", services.Digests.RunAsync(stopping));
+        jobs.Start("digest-check", services.Digests.RunAsync, stopping);
         if (settings.RetainedTime > TimeSpan.Zero)
-        {
-            var compaction = Compaction(CompactionLog.ByTime(logger, settings.RetainedTime));
-            var loop = compaction.RunAsync(now => CompactionSchedule.ByTime(settings.RetainedTime, now), stopping);
-            LogIfFails("automatic compaction", loop);
-        }
-
+            jobs.Start("auto-compaction", CompactByTimeAsync, stopping);
         if (settings.RetainedRevisions > 0)
-        {
-            var compaction = Compaction(CompactionLog.ByRevision(logger, settings.RetainedRevisions));
-            var loop = compaction.RunAsync(_ => CompactionSchedule.ByRevision(settings.RetainedRevisions), stopping);
-            LogIfFails("automatic compaction", loop);
-        }
-
+            jobs.Start("auto-compaction", CompactByRevisionAsync, stopping);
         if (settings.CheckInterval > TimeSpan.Zero)
-            LogIfFails("the corruption check", _check.RunAsync(settings.CheckInterval, ofCompactions: false, stopping));
+            jobs.Start("corruption-check", CheckAllAsync, stopping);
         if (settings.CompactionCheckInterval > TimeSpan.Zero)
-            LogIfFails(
-                "the corruption check of compactions",
-                _check.RunAsync(settings.CompactionCheckInterval, ofCompactions: true, stopping)
-            );
+            jobs.Start("compaction-check", CheckCompactionsAsync, stopping);
     }
+
+    private Task CompactByTimeAsync(CancellationToken stopping) =>
+        Compaction(CompactionLog.ByTime(logger, settings.RetainedTime))
+            .RunAsync(now => CompactionSchedule.ByTime(settings.RetainedTime, now), stopping);
+
+    private Task CompactByRevisionAsync(CancellationToken stopping) =>
+        Compaction(CompactionLog.ByRevision(logger, settings.RetainedRevisions))
+            .RunAsync(_ => CompactionSchedule.ByRevision(settings.RetainedRevisions), stopping);
+
+    private Task CheckAllAsync(CancellationToken stopping) =>
+        _check.RunAsync(settings.CheckInterval, ofCompactions: false, stopping);
+
+    private Task CheckCompactionsAsync(CancellationToken stopping) =>
+        _check.RunAsync(settings.CompactionCheckInterval, ofCompactions: true, stopping);
 
     private void LogCorrupt(MemberId corrupt, Difference difference) =>
         logger.Fail(
@@ -129,16 +130,4 @@ internal sealed class PeriodicMaintenance(
 
     private AutoCompaction Compaction(Action<Revision, TimeSpan> onCompacted) =>
         new(node, services.Calls, options) { OnCompacted = onCompacted };
-
-    private void LogIfFails(string what, Task loop) =>
-        _ = loop.ContinueWith(
-            ended =>
-                logger.Fail(
-                    ended.Exception!.InnerException,
-                    $"{what} stopped after an error; restart the member to resume it"
-                ),
-            CancellationToken.None,
-            TaskContinuationOptions.OnlyOnFaulted,
-            TaskScheduler.Default
-        );
 }

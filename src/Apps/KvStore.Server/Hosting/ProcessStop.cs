@@ -15,12 +15,12 @@ internal sealed class ProcessStop : IDisposable
     private const int ExitFailure = 1;
 
     /// <summary>
-    /// Enough to transfer the leadership and finish snapshots. With <see cref="_lastLineTime"/>, it stays below the 10
-    /// s that the manual promises and Docker waits by default.
+    /// Enough to transfer the leadership and finish snapshots. With <see cref="_lastLineTime"/> and the time for the
+    /// <see cref="RunRecord"/>, it stays below the 10 s that the manual promises and Docker waits by default.
     /// </summary>
     private static readonly TimeSpan _stopTimeMax = TimeSpan.FromSeconds(9);
 
-    private static readonly TimeSpan _lastLineTime = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan _lastLineTime = TimeSpan.FromMilliseconds(400);
 
     /// <summary>How long a process that has stopped waits for the rest of its log to be written.</summary>
     private static readonly TimeSpan _logTimeMax = TimeSpan.FromSeconds(2);
@@ -53,14 +53,24 @@ internal sealed class ProcessStop : IDisposable
     public ILogger OpenLog(ServerOptions options)
     {
         _logger = LogSetup.Create(options);
+        MemberProcess.CatchAllFaults(options, _logger);
         return _logger;
     }
 
     /// <summary>Ends the process if it has not stopped in time. A signal also starts this deadline.</summary>
     public void StartDeadline()
     {
-        if (Interlocked.Exchange(ref _isDeadlineStarted, 1) == 0)
+        if (Interlocked.Exchange(ref _isDeadlineStarted, 1) != 0)
+            return;
+        try
+        {
             new Thread(EndAtDeadline) { Name = "stop limit", IsBackground = true }.Start();
+        }
+        catch (OutOfMemoryException)
+        {
+            // The system allows no further thread.
+            ProcessEnd.KillAfter(_stopTimeMax);
+        }
     }
 
     /// <summary>
@@ -68,9 +78,7 @@ internal sealed class ProcessStop : IDisposable
     /// </summary>
     public int Finish(int code)
     {
-        var closing = new Thread(CloseLog) { Name = "last lines", IsBackground = true };
-        closing.Start();
-        if (!closing.Join(_logTimeMax))
+        if (!ProcessEnd.TryWithin(_logTimeMax, CloseLog))
             ProcessEnd.Now(code);
         return code;
     }
@@ -108,7 +116,7 @@ internal sealed class ProcessStop : IDisposable
         // The second signal of the same kind ends the process at once. A different one does not: a terminal and a
         // script may both send one.
         if (before == context.Signal)
-            End();
+            End("a second signal ended the stop");
         if (before is not null)
             return;
         StartDeadline();
@@ -123,11 +131,15 @@ internal sealed class ProcessStop : IDisposable
             "could not stop in time, so the process ends now; check whether a disk or a mount hangs",
             ("waited", _stopTimeMax)
         );
-        End();
+        End("could not stop in time");
     }
 
     [DoesNotReturn]
-    private void End() => ProcessEnd.Now(ExitFailure, CloseLog, _lastLineTime);
+    private void End(string reason)
+    {
+        RunRecord.OfProcess.EndAsFailed(reason);
+        ProcessEnd.Now(ExitFailure, CloseLog, _lastLineTime);
+    }
 
     /// <summary>Closes the log only once, even if the deadline or a signal comes meanwhile.</summary>
     private void CloseLog()

@@ -29,7 +29,8 @@ internal sealed class ServerParts
             TimeProvider.System,
             logger
         );
-        Metrics = new MetricsExposition(options, slow, Descriptors.Clients) { Memory = Memory };
+        Jobs = new JobSupervisor(logger, TimeProvider.System);
+        Metrics = new MetricsExposition(options, slow, Descriptors.Clients) { Memory = Memory, Jobs = Jobs };
         Auth = new AuthSetup(options, logger, TimeProvider.System);
         WarmUp = new StoreWarmUp(options.Memory, logger);
     }
@@ -57,6 +58,8 @@ internal sealed class ServerParts
     public MemberMemory Memory { get; }
 
     public ThreadLaneFactory Lanes { get; }
+
+    public JobSupervisor Jobs { get; }
 
     public ApiOptions Api { get; }
 

@@ -9,30 +9,26 @@ namespace KvStore.Server;
 /// Loads new JWT keys when their files change. Tokens signed with the old keys stop working, as intended; clients log
 /// in again. If the new files are invalid, the old keys stay, with one warning.
 /// </summary>
-internal sealed class SigningKeyWatch(SigningFiles files, JwtTokens tokens, ILogger logger)
+internal sealed class SigningKeyWatch(SigningFiles files, string fingerprint, JwtTokens tokens, ILogger logger)
 {
     private const string Unusable = "cannot load the new JWT signing keys; still using the old ones";
 
     /// <summary>Polling is cheap: each check reads two small files.</summary>
     private static readonly TimeSpan _pollInterval = TimeSpan.FromSeconds(2);
 
-    public async Task RunAsync(string loaded, CancellationToken stopping)
+    private BackgroundRead<string>? _keys;
+
+    public async Task RunAsync(CancellationToken stopping)
     {
-        try
+        // A run after a failure continues with the fingerprint of the keys that were loaded last.
+        _keys ??= new BackgroundRead<string>(seen => ReloadIfChanged(seen!), _pollInterval)
         {
-            var keys = new BackgroundRead<string>(seen => ReloadIfChanged(seen!), _pollInterval)
-            {
-                Last = loaded,
-                OnHanging = () => logger.Warn(Unusable, ("error", "reading the files hangs")),
-            };
-            using var timer = new PeriodicTimer(_pollInterval);
-            while (await timer.WaitForNextTickAsync(stopping))
-                await keys.RefreshAsync(stopping);
-        }
-        catch (OperationCanceledException)
-        {
-            // The member is stopping.
-        }
+            Last = fingerprint,
+            OnHanging = () => logger.Warn(Unusable, ("error", "reading the files hangs")),
+        };
+        using var timer = new PeriodicTimer(_pollInterval);
+        while (await timer.WaitForNextTickAsync(stopping))
+            await _keys.RefreshAsync(stopping);
     }
 
     private string ReloadIfChanged(string loaded)

@@ -23,9 +23,14 @@ internal sealed class StoreWarmUp(MemoryBudget budget, ILogger logger)
     private volatile TaskCompletionSource _due = new();
     private long _diskReads;
 
-    /// <summary>Nobody waits for the thread, because it changes nothing, and its disk may hang.</summary>
-    public void Start(Func<string> directory, CancellationToken stop) =>
-        new Thread(() => Run(directory, stop)) { Name = "warm up", IsBackground = true }.Start();
+    public void Start(JobSupervisor jobs, Func<string> directory, CancellationToken stop)
+    {
+        // The stop does not wait for the thread, because it changes nothing, and its disk may hang.
+        Task LoadAsync(CancellationToken token) =>
+            Grpc.BlockingWork.RunAsync(() => Run(directory, token), token).WaitAsync(token);
+
+        jobs.Start("warm-up", LoadAsync, stop);
+    }
 
     /// <summary>Counts a read of a list that the page cache could not serve.</summary>
     public void NoteDiskRead()

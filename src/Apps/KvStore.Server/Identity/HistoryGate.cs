@@ -222,12 +222,7 @@ internal sealed class HistoryGate : IPeerGate
             if (_gate.IsSaved(changes))
                 return null;
             if (_saving.IsCompleted)
-                _saving = Task.Factory.StartNew(
-                    Save,
-                    CancellationToken.None,
-                    TaskCreationOptions.LongRunning,
-                    TaskScheduler.Default
-                );
+                _saving = BlockingWork.RunAsync(Save);
             return _saving;
         }
     }

@@ -27,8 +27,8 @@ internal sealed class OldLogFiles(string current, LogRotation rotation, TimeProv
         Tidied = Tidied.ContinueWith(
             _ => Tidy(),
             CancellationToken.None,
-            TaskContinuationOptions.LongRunning,
-            TaskScheduler.Default
+            TaskContinuationOptions.HideScheduler,
+            Grpc.BlockingWork.Scheduler
         );
 
     private DateTimeOffset Now => rotation.UsesLocalTime ? clock.GetLocalNow() : clock.GetUtcNow();

@@ -35,26 +35,19 @@ internal sealed class MemoryTrimmer(ConnectionLimit clients, MemberMemory memory
 
     public async Task RunAsync(CancellationToken stopping)
     {
-        try
+        using var timer = new PeriodicTimer(_pollInterval);
+        while (await timer.WaitForNextTickAsync(stopping))
         {
-            using var timer = new PeriodicTimer(_pollInterval);
-            while (await timer.WaitForNextTickAsync(stopping))
+            ShrinkCache();
+            if (_quiet.HasBegun(GC.GetTotalAllocatedBytes()))
             {
-                ShrinkCache();
-                if (_quiet.HasBegun(GC.GetTotalAllocatedBytes()))
-                {
-                    memory.Cache.Clear();
-                    await TrimAsync("freed memory after a load", stopping);
-                }
-                else if (AreClientsGone())
-                {
-                    await TrimAsync("freed memory after many clients disconnected", stopping);
-                }
+                memory.Cache.Clear();
+                await TrimAsync("freed memory after a load", stopping);
             }
-        }
-        catch (OperationCanceledException)
-        {
-            // The member is stopping.
+            else if (AreClientsGone())
+            {
+                await TrimAsync("freed memory after many clients disconnected", stopping);
+            }
         }
     }
 

@@ -71,6 +71,9 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
     /// <summary>The source of the memory metrics. Set before the node starts.</summary>
     public MemberMemory? Memory { get; set; }
 
+    /// <summary>The source of the count of failed jobs. Set before the node starts.</summary>
+    public JobSupervisor? Jobs { get; set; }
+
     /// <summary>The source of the archive's metrics. Set before the node starts; null without --archive-url.</summary>
     public MemberArchive? Archive { get; set; }
 
@@ -164,6 +167,8 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
         text.Only("kvstore_founding_allowed", options.AutoStart is { AllowsFounding: true } ? 1 : 0);
         text.Only("kvstore_build_info", 1, PrometheusText.Label("release", HelpText.Release));
         text.Only("kvstore_client_connections", clients.Open).Only("kvstore_client_connections_max", clients.Max);
+        RunRecord.OfProcess.WriteTo(text);
+        Jobs?.WriteTo(text);
         ProcessFacts.WriteTo(text);
         RuntimeMetrics.WriteTo(text);
     }

@@ -18,7 +18,7 @@ internal static class DataDirectories
 
     /// <summary>
     /// Binds the member to the directories that now have its paths. Each level is pinned, because an operator may move
-    /// any of them aside, and restore a backup in its place.
+    /// any of them aside, and restore a backup in its place. The record of this run begins here.
     /// </summary>
     public static void Pin(ServerParts parts)
     {
@@ -29,5 +29,8 @@ internal static class DataDirectories
             new OsFileSystem().CreateDirectory(directory);
             parts.Pins.Pin(directory);
         }
+
+        var syncs = !parts.Options.UnsafeNoSync;
+        RunRecord.OfProcess.Begin(parts.Pins.Resolve(given.MemberDirectory), syncs, parts.Logger);
     }
 }

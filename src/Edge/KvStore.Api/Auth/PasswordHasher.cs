@@ -1,3 +1,4 @@
+using KvStore.Grpc;
 using KvStore.Grpc.Server;
 using KvStore.Protocol;
 
@@ -45,9 +46,7 @@ internal sealed class PasswordHasher(CallerSecurity security, FairPermits permit
             return (refused, default);
         try
         {
-            const TaskCreationOptions OwnThread =
-                TaskCreationOptions.LongRunning | TaskCreationOptions.RunContinuationsAsynchronously;
-            var running = Task.Factory.StartNew(work, call.CancellationToken, OwnThread, TaskScheduler.Default);
+            var running = BlockingWork.RunAsync(work, call.CancellationToken);
             return (null, await running.ConfigureAwait(false));
         }
         finally

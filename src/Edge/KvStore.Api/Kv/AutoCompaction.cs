@@ -28,7 +28,7 @@ public sealed class AutoCompaction(IKvNode node, NodeCalls calls, ApiOptions opt
             {
                 var now = options.Time.GetElapsedTime(started);
                 if (schedule.Due(now, Current(), node.Status.IsLeader) is { } revision)
-                    await CompactAsync(schedule, revision, now).ConfigureAwait(false);
+                    await CompactAsync(schedule, revision, now).WaitAsync(stopping).ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)

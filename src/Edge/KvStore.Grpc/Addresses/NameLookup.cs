@@ -45,12 +45,7 @@ public sealed class NameLookup
 
     private Task<IPAddress[]> Start(string host)
     {
-        var lookup = Task.Factory.StartNew(
-            () => Resolve(host),
-            CancellationToken.None,
-            TaskCreationOptions.LongRunning | TaskCreationOptions.RunContinuationsAsynchronously,
-            TaskScheduler.Default
-        );
+        var lookup = BlockingWork.RunAsync(() => Resolve(host));
         // Observe the exception, because all callers may have stopped waiting.
         _ = lookup.ContinueWith(
             static failed => failed.Exception,

@@ -23,6 +23,7 @@ internal sealed record Ailment(string Name)
     public static readonly Ailment MemberNotServing = new("MemberSick");
 
     public static readonly Ailment MemberDown = new(nameof(MemberDown));
+    public static readonly Ailment MemberRestarts = new(nameof(MemberRestarts));
     public static readonly Ailment MemberNotStarted = new(nameof(MemberNotStarted));
     public static readonly Ailment MemberCatchingUp = new(nameof(MemberCatchingUp));
     public static readonly Ailment MemberBehind = new(nameof(MemberBehind));
@@ -72,6 +73,7 @@ internal sealed record Ailment(string Name)
         MemberNotStarted,
         MemberCatchingUp,
         MemberBehind,
+        MemberRestarts,
         PeerUrlUnreachable,
         PeersDisconnected,
         DiskLow,

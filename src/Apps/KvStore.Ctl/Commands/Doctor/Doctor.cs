@@ -23,6 +23,7 @@ internal static class Doctor
             .. MembershipChecks.Of(cluster),
             .. PeerUrlChecks.Of(cluster),
             .. HealthChecks.Of(cluster),
+            .. RestartChecks.Of(cluster),
             .. DiskChecks.Of(cluster),
             .. SpaceChecks.Of(cluster),
             .. SpeedChecks.Of(cluster),
