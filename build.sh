@@ -258,6 +258,7 @@ bench() {
   case " $* " in " disk "* | *" --volume"*) need_volume_tools ;; esac
   local fetching
   fetch_peers
+  use_release_runtime
   fresh_server "$project"
   wait "$fetching" || exit 1
   case "${1:-compare}" in compare | --*) need_kubernetes; [ "$(id -u)" != 0 ] || need_volume_tools ;; esac

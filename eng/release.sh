@@ -55,6 +55,7 @@ package() {
   pack >/dev/null
   rm -rf "$folder"
   cp -r "$CACHE/packages" "$folder"
+  add_symbols "$CACHE/publish.dbg" "$(uname -m | sed 's/x86_64/x64/; s/aarch64/arm64/')" "$folder"
   make_files "$CACHE/publish" "$folder" artifacts "${kinds[@]}"
 }
 
@@ -75,6 +76,7 @@ package_arm64() {
     compile_ahead "$project" Native "$work/programs" -p:HandOutFor=linux-arm64 >&2 || die "$project could not be compiled for arm64"
   done
   mkdir -p "$work/artifacts" artifacts
+  add_symbols "src/Apps/KvStore.Server/bin/$CONFIGURATION/net10.0/linux-arm64/native/kvstore.dbg" arm64 "$work/artifacts"
   ARM64_SYSTEM="$work/system" make_files "$work/programs" "$work/artifacts" artifacts/arm64 archive bill deb image
 }
 
@@ -82,9 +84,14 @@ package_arm64() {
 begin_release() {
   need_program jq "to write the image and the bill of materials"
   KVSTORE_VERSION=$(version)
-  export KVSTORE_CURRENT_RUNTIME=${KVSTORE_CURRENT_RUNTIME:-true}
+  is_release=true
+  use_release_runtime
   [ -z "$(git status --porcelain 2>/dev/null)" ] || say "the checkout has uncommitted changes, which the version $KVSTORE_VERSION does not show"
 }
+
+# The symbols turn the addresses of a crash report into names. They are a file of their own, because they are larger than the server.
+# $1 = the server's symbols, $2 = its processor, $3 = the folder of the release
+add_symbols() { gzip -n <"$1" >"$3/kvstore-$KVSTORE_VERSION-linux-$2.dbg.gz"; }
 
 # $1 = the folder with the programs, $2 = a folder to write into, $3 = its name when it is complete, the rest = kinds of files
 make_files() {

@@ -31,6 +31,7 @@ half-processor Load     HalfProcessorSoakTests KVSTORE_THROTTLED_SECONDS=${KVSTO
 kube-floods    Load     KubernetesFloodSoakTests KVSTORE_FLOOD_MINUTES=${KVSTORE_FLOOD_MINUTES:-10} KVSTORE_KUBERNETES=1
 catch-up       Server   BusyCatchUpTests KVSTORE_CATCH_UP_MB=2000
 kube-hour      Server   KubernetesHourTests KVSTORE_KUBERNETES_NODES=1000 KVSTORE_KUBERNETES_MINUTES=60
+idle-phases    Load     IdlePhasesSoakTests KVSTORE_PHASES_MINUTES=${KVSTORE_PHASES_MINUTES:-120}
 year           Server   YearSoakTests KVSTORE_YEAR_MINUTES=${KVSTORE_YEAR_MINUTES:-60}
 shapes         Server   ShapeSoakTests KVSTORE_SHAPES=${KVSTORE_SHAPES:-20}
 memory         Server   ContainerTests KVSTORE_MEMORY_SECONDS=600
@@ -76,6 +77,7 @@ soak() {
     runs+=("$line")
   done
 
+  [[ "${runs[*]}" != *IdlePhasesSoakTests* ]] || use_release_runtime
   # The run under wine builds what it needs itself.
   if [ "$*" = wine ]; then need_dotnet; else build_for_tests; fi
   if [[ "${runs[*]}" =~ \ (Server|Ctl|Load|Client|Archive|Interop|Faults)\  ]]; then need_peers; both_fast; fi

@@ -95,6 +95,10 @@ internal sealed class MeasuredCluster : IDisposable
     public IReadOnlyList<string[]> Logs =>
         [.. _members.Select(static member => member.Process.Errors.Split('\n', StringSplitOptions.RemoveEmptyEntries))];
 
+    /// <summary>The members whose processes have ended.</summary>
+    public IEnumerable<ServerProcess> Ended =>
+        _members.Where(static member => member.WasStarted && member.Process.HasExited);
+
     /// <summary>The member that led when the cluster had started.</summary>
     public ServerProcess First => _members[0];
 
@@ -300,7 +304,7 @@ internal sealed class MeasuredCluster : IDisposable
     /// <summary>A member's last words are the only trace of a rare crash, so they go to the standard error.</summary>
     private void LogEndedMembers()
     {
-        foreach (var member in _members.Where(static member => member.WasStarted && member.Process.HasExited))
+        foreach (var member in Ended)
             Console.Error.WriteLine($"{member.Name} ended with {member.Process.ExitCode}:\n{member.Process.Errors}");
     }
 

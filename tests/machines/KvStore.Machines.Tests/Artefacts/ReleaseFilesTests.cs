@@ -34,6 +34,26 @@ public sealed class ReleaseFilesTests
     }
 
     [Fact]
+    public async Task Symbols_BelongToTheServer_AndNameItsFunctions()
+    {
+        const string Script = """
+            cd "$(mktemp -d)" && trap 'rm -r "$PWD"' EXIT && zcat "$0" >symbols &&
+            tar -xzOf "$1" --wildcards '*/lib/kvstore/kvstore' >server &&
+            readelf -n server symbols 2>/dev/null | grep 'Build ID' | uniq -c && nm symbols | grep MemberProcess__Crash
+            """;
+
+        var found = await Host.RunAsync(
+            "sh",
+            "-c",
+            Script,
+            Release.FileOf("*.dbg.gz"),
+            Release.FileOf("*-linux-*.tar.gz")
+        );
+
+        found.Should().MatchRegex(@"^ *2 +Build ID").And.Contain("MemberProcess__Crash");
+    }
+
+    [Fact]
     public void BillOfMaterials_NamesPackagesRuntimeAndSystemLibraries()
     {
         var bill = JsonNode.Parse(File.ReadAllText(Release.FileOf("*.cdx.json")))!;
