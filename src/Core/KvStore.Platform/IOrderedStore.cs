@@ -116,6 +116,9 @@ public interface IOrderedStoreProvider
     /// <summary>The path of the file that lists the files of a store, for messages about damage.</summary>
     string ManifestOf(string directory) => directory;
 
+    /// <summary>The path of a damaged table that the store's own errors may fail to name, or null.</summary>
+    string? FindMalformedTable(string directory) => null;
+
     /// <summary>Removes a store and its directory. The store must be closed.</summary>
     void Destroy(string directory);
 }

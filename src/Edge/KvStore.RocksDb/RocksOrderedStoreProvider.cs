@@ -30,6 +30,11 @@ public sealed class RocksOrderedStoreProvider : IOrderedStoreProvider
     public string ManifestOf(string directory) =>
         Path.Join(directory, StoreDirectory.NameOfManifest(_options.Pins.Resolve(directory)));
 
+    public string? FindMalformedTable(string directory) =>
+        TablePropertiesCheck.FindMalformed(_options.Pins.Resolve(directory)) is { } name
+            ? Path.Join(directory, name)
+            : null;
+
     private RocksOrderedStore Open(string directory, RocksStoreOptions options)
     {
         void Report(StorageException failed) => ReadFailed?.Invoke(directory, failed);

@@ -53,38 +53,43 @@ public sealed class MemberInspection
     /// the member runs, it may remove a file meanwhile, which fails this call.
     /// </summary>
     /// <exception cref="StorageException">The data is damaged, or cannot be read.</exception>
-    public static void ReadAll(IFileSystem files, IOrderedStoreProvider stores, NodeOptions options) =>
-        RunWithoutLock(files, stores, options, readsAll: true);
+    public static void ReadAll(IFileSystem files, IOrderedStoreProvider stores, NodeOptions options)
+    {
+        RunWithoutLock(files, stores, options, static log => ReadKeptEntries(log, log.FirstIndex));
+        // Read the records last and on their own, because a running member's log moves on during so long a read.
+        if (StoreCatalog.Find(files, stores, options.StoreDirectory) is not { } path)
+            return;
+        new StoreDamage(stores, path).Watch(() =>
+        {
+            using var store = stores.OpenForReading(path);
+            if (store is not null)
+                StoreRecords.Read(store, [], []);
+        });
+    }
 
     /// <summary>Throws if a start would find the log damaged, or find that the store does not match the log.</summary>
     internal static void Compare(IFileSystem files, IOrderedStoreProvider stores, NodeOptions options) =>
-        RunWithoutLock(files, stores, options, readsAll: false);
+        RunWithoutLock(files, stores, options, static _ => { });
 
     private static void RunWithoutLock(
         IFileSystem files,
         IOrderedStoreProvider stores,
         NodeOptions options,
-        bool readsAll
+        Action<WriteAheadLog> readLog
     )
     {
         var reading = options with { Wal = options.Wal with { LoadedBytesMax = ReadBytes, MayGrow = true } };
-        // Read the log after the store is opened, or the store of a running member could be ahead of the log.
-        OpenedLog? opened = null;
-        OpenedLog ReadLog() => opened ??= OpenedLog.Read(files, reading, NoTrace.Instance, held: null);
-
+        // Open the log after the store, or the store of a running member could be ahead of the log.
+        var opened = new Lazy<OpenedLog>(() => OpenedLog.Read(files, reading, NoTrace.Instance, held: null));
         try
         {
-            new MemberInspection(files, stores, options, ReadLog).Run(store =>
-            {
-                if (readsAll)
-                    StoreRecords.Read(store, [], []);
-            });
-            if (readsAll)
-                ReadKeptEntries(ReadLog().Log, ReadLog().Log.FirstIndex);
+            new MemberInspection(files, stores, options, () => opened.Value).Run(static _ => { });
+            readLog(opened.Value.Log);
         }
         finally
         {
-            opened?.Log.Dispose();
+            if (opened.IsValueCreated)
+                opened.Value.Log.Dispose();
         }
     }
 
@@ -129,21 +134,42 @@ public sealed class MemberInspection
             readStore(store);
             return MetaRecords.ReadConsistent(store);
         });
-        var isAdopted = catalog.LogBegins == last;
-        var log = _awaitLog().Log;
+        // A copy of a store gets its last entry after its values. So its manifest was cut if it has only the values.
+        if (last.Index == LogIndex.Zero && damage.Watch(() => HasValues(store)))
+            throw damage.Of($"the store in {catalog.Current} has values, but lacks the record of its last entry");
+        MustMatchLog(store, last, catalog, damage);
+    }
+
+    private static bool HasValues(IOrderedStore store)
+    {
+        using var scan = StoredRevisions.Scan(store);
+        return scan.MoveNext();
+    }
+
+    private void MustMatchLog(
+        IOrderedStore store,
+        (LogIndex Index, Term Term) last,
+        StoreCatalog catalog,
+        StoreDamage damage
+    )
+    {
+        var opened = _awaitLog();
+        var log = opened.Log;
         if (last.Index.Next < log.FirstIndex)
             throw damage.Of(
                 $"the store ends at entry {last.Index}, but the log starts after {log.FirstIndex.Previous}: entries are missing"
             );
-        if (last.Index < _awaitLog().Recovered.Start.Index)
-            MustHaveTerm(last.Index, last.Term, catalog.Current);
+        var isAdopted = catalog.LogBegins == last;
         // With --force-new-cluster, the operator accepts lost entries.
-        else if (!_awaitLog().Reaches(last.Index, last.Term) && !isAdopted && !_options.ForcesNewCluster)
+        var mayBeAhead = isAdopted || _options.ForcesNewCluster;
+        if (last.Index < opened.Recovered.Start.Index)
+            MustHaveTerm(last.Index, last.Term, catalog.Current);
+        else if (!mayBeAhead && !opened.Reaches(last.Index, last.Term))
             throw LostEntries(last.Index, damage.Watch(() => MemberTable.Load(store)));
         if (last.Index >= log.Mark)
             return;
         // The store was flushed up to the mark. Unless it was just replaced, its manifest has lost its end, and opening
-        // it for writing deletes the tables that are no longer listed. So make sure that the log can replace them.
+        // it for writing deletes the tables that are no longer listed. So first read all that the start will need.
         ReadKeptEntries(log, last.Index.Next);
         if (!isAdopted)
             damage.Watch(() => StoreRecords.Read(store, [], []));

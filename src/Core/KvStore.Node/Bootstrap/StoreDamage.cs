@@ -35,6 +35,8 @@ internal sealed class StoreDamage(IOrderedStoreProvider stores, string path)
     /// </summary>
     public StorageException Of(string problem, StorageException? cause = null)
     {
+        if (stores.FindMalformedTable(path) is { } table && !problem.Contains(table, StringComparison.Ordinal))
+            problem = $"{table} is damaged: {problem}";
         var manifest = stores.ManifestOf(path);
         var message = problem.Contains(manifest, StringComparison.Ordinal)
             ? problem

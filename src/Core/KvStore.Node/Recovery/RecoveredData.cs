@@ -81,6 +81,9 @@ public sealed class RecoveredData : IDisposable
             TermMin = _restored.Raft.HardState.Term,
         };
 
+    /// <summary>Says how the log has lost its end, and with it perhaps acknowledged writes. Otherwise null.</summary>
+    public string? LostEnd => _restored.LostEnd;
+
     public IOrderedStore Store => _restored.Store.Store;
 
     /// <summary>
