@@ -9,8 +9,8 @@ namespace KvStore.Node;
 
 /// <summary>The restored state with which a member starts.</summary>
 /// <remarks>
-/// No file changes until <see cref="MemberInspection"/> has accepted the log and the store. If the store is ahead of the
-/// whole log, the log then starts after the store's last entry.
+/// No file changes until <see cref="MemberInspection"/> has accepted the log and the store. If the store is ahead of
+/// the whole log, the log then starts after the store's last entry.
 /// </remarks>
 internal sealed record MemberRestore
 {
