@@ -25,6 +25,16 @@ public static class ProcessEnd
         Exit(code);
     }
 
+    /// <summary>Writes a line to standard error, and exits. It needs neither memory nor a thread.</summary>
+    [DoesNotReturn]
+    public static void Now(int code, ReadOnlySpan<byte> line)
+    {
+        const int StandardError = 2;
+        KillAfter(_spareTime);
+        _ = Libc.Write(StandardError, in line[0], line.Length);
+        Exit(code);
+    }
+
     [DoesNotReturn]
     public static void Now(int code) => Exit(code);
 

@@ -112,7 +112,7 @@ internal sealed class EtcdCluster : IDisposable
             .EnumerateFiles(directory, "*", SearchOption.AllDirectories)
             .Where(static path =>
                 !path.Contains("/kvstore/", StringComparison.Ordinal)
-                && Path.GetFileName(path) is not ("proxy" or "identity" or "identity.new")
+                && Path.GetFileName(path) is not ("proxy" or "identity" or "identity.new" or "last-run" or "last-crash")
             )
             .Where(static path => !path.EndsWith(SetAside, StringComparison.Ordinal))
             .Order(StringComparer.Ordinal);

@@ -196,9 +196,20 @@ public sealed class EndingTests : IDisposable
     }
 
     private static int PoolThreads(ServerProcess member) =>
-        Directory
-            .GetDirectories($"/proc/{member.Process.Id}/task")
-            .Count(static thread => File.ReadAllText(thread + "/comm") == ".NET TP Worker\n");
+        Directory.GetDirectories($"/proc/{member.Process.Id}/task").Count(IsOfPool);
+
+    private static bool IsOfPool(string thread)
+    {
+        try
+        {
+            return File.ReadAllText(thread + "/comm") == ".NET TP Worker\n";
+        }
+        catch (IOException)
+        {
+            // The thread has ended.
+            return false;
+        }
+    }
 
     /// <summary>Waits until the member serves and has recorded its run.</summary>
     private async Task StartAsync(ServerProcess member)

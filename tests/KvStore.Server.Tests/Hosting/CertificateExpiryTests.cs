@@ -24,31 +24,30 @@ public sealed class CertificateExpiryTests
             logger,
             time
         );
-        using var checks = expiry.StartLogging();
+        _ = expiry.RunAsync(CancellationToken.None);
         var hour = TimeSpan.FromHours(1);
-        time.Timers.Should().ContainSingle().Which.Period.Should().Be(hour);
-        void CheckOnceOnDay(int day)
+        time.Timers.Should().ContainSingle().Which.DueTime.Should().Be(hour);
+        async Task CheckOnceOnDayAsync(int day)
         {
+            var timers = time.Timers.Count;
             // AdjustTime moves the fake clock without firing the hourly timer that checks the certificates.
             time.AdjustTime(_now.AddDays(day) - hour);
             time.Advance(hour);
+            await Until.TrueAsync(() => time.Timers.Count > timers);
         }
 
         lines.Take().Should().BeEmpty();
-        CheckOnceOnDay(2);
-        await expiry.Logged;
+        await CheckOnceOnDayAsync(2);
         lines
             .Take()
             .Should()
             .ContainSingle()
             .Which.Should()
             .ContainAll("\"warn\"", "expires within 30 days", file, "CN=own.pem");
-        CheckOnceOnDay(32);
-        await expiry.Logged;
+        await CheckOnceOnDayAsync(32);
         lines.Take().Should().ContainSingle().Which.Should().ContainAll("\"error\"", "has expired", file);
         File.SetLastWriteTimeUtc(Write(file, _now.AddDays(365)), _now.AddDays(32).UtcDateTime);
-        CheckOnceOnDay(33);
-        await expiry.Logged;
+        await CheckOnceOnDayAsync(33);
         lines.Take().Should().BeEmpty();
     }
 

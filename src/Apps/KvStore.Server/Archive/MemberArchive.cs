@@ -28,6 +28,7 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
     private readonly ManualResetEventSlim _queueWork = new(initialState: false, spinCount: 0);
     private readonly ParallelStore _store = new(settings.Url.Open());
     private Archiver? _archiver;
+    private JobSupervisor? _jobs;
     private Thread[] _threads = [];
 
     public ChangeFeed Feed { get; } = new(settings.Options(memory), queue, static () => DateTime.UtcNow);
@@ -68,7 +69,7 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
         void Write(string name, double? value) => _ = value is { } sample ? text.Only(name, sample) : text.Family(name);
     }
 
-    public void Start(IKvNode node, PeerNetwork network, string dataDirectory)
+    public void Start(IKvNode node, PeerNetwork network, JobSupervisor jobs, string dataDirectory)
     {
         if (settings.Url.IsInside(dataDirectory))
             logger.Warn(
@@ -87,6 +88,7 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
             Feed
         );
         _archiver = archiver;
+        _jobs = jobs;
         logger.Info(
             "archiving all changes",
             ("url", settings.Url.Text),
@@ -201,6 +203,7 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
         {
             if (!_stopping.IsSet)
                 logger.Fail(failed, "internal error in the archive; trying again");
+            _jobs?.CountFailure("archive");
             onFailed(failed.Message);
             return _errorBackoff;
         }

@@ -22,7 +22,7 @@ internal static class SecurityCheck
             PeerClientTls = Stored(given.PeerClientTls),
         };
         var files = TlsSetup.Check(options, report.Logger);
-        new CertificateExpiry(files, report.Logger, TimeProvider.System).StartLogging().Dispose();
+        new CertificateExpiry(files, report.Logger, TimeProvider.System).Log();
         TlsSettings[] all = [options.ClientTls, options.PeerTls, options.PeerClientTls];
         foreach (var tls in all.Where(static tls => tls.HasCertificate))
         {

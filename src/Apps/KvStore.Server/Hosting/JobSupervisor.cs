@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using KvStore.Api;
+using KvStore.Grpc;
 using Serilog;
 
 namespace KvStore.Server;
@@ -33,6 +34,13 @@ internal sealed class JobSupervisor(ILogger logger, TimeProvider time)
         _failures.TryAdd(name, 0);
         _jobs.Enqueue((name, SuperviseAsync(name, job, stopping)));
     }
+
+    /// <summary>Like <see cref="Start"/>, for a job that blocks. It runs outside the thread pool.</summary>
+    public void StartBlocking(string name, Action<CancellationToken> job, CancellationToken stopping) =>
+        Start(name, token => BlockingWork.RunAsync(() => job(token), token), stopping);
+
+    /// <summary>For the archive's threads, which retry by themselves because they have last steps at a stop.</summary>
+    public void CountFailure(string name) => _failures.AddOrUpdate(name, 1, static (_, failures) => failures + 1);
 
     /// <summary>Waits for the jobs, whose tokens must be cancelled. Logs the jobs that do not end in time.</summary>
     public async Task WaitForEndAsync()
@@ -89,6 +97,6 @@ internal sealed class JobSupervisor(ILogger logger, TimeProvider time)
     private void Report(string name, Exception failure, TimeSpan backoff)
     {
         logger.Fail(failure, "a background job failed, and will start again", ("job", name), ("backoff", backoff));
-        _failures.AddOrUpdate(name, 1, static (_, failures) => failures + 1);
+        CountFailure(name);
     }
 }

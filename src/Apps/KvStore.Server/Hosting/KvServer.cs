@@ -26,7 +26,6 @@ internal sealed class KvServer : IAsyncDisposable
     // Startup sets these fields in this order. If startup fails, the later fields stay null.
     private Takeover? _takeover;
     private IDisposable? _tracing;
-    private ITimer? _expiryChecks;
     private AuditLog? _audit;
     private MemberArchive? _archive;
     private KvNode? _node;
@@ -100,8 +99,6 @@ internal sealed class KvServer : IAsyncDisposable
             await _peers.StopListeningAsync();
         _parts.Sockets.Dispose();
         _ticks?.Dispose();
-        if (_expiryChecks is not null)
-            await _expiryChecks.DisposeAsync();
         if (_peers is not null)
             await _peers.DisposeAsync();
         _parts.Lanes.Dispose();
@@ -188,7 +185,7 @@ internal sealed class KvServer : IAsyncDisposable
         SelfSignedCertificates.Prepare(Options, Logger, TimeProvider.System);
         var metrics = _parts.Metrics;
         metrics.Certificates = new CertificateExpiry(TlsSetup.Check(Options, Logger), Logger, TimeProvider.System);
-        _expiryChecks = metrics.Certificates.StartLogging();
+        _parts.Jobs.Start("certificate-check", metrics.Certificates.RunAsync, _stopping.Token);
         if (Options.WalDirectory is { } wal)
             DataDirectories.Prepare(_parts, "wal-dir", Path.GetFullPath(wal));
         if (Options.Audit is { } audit)
@@ -223,7 +220,9 @@ internal sealed class KvServer : IAsyncDisposable
         };
         _node = await NodeSetup.StartAsync(_parts, dependencies, stop);
         RunRecord.OfProcess.NoteOpened();
-        _spaceRelease = SpaceRelease.Start(NodeSetup.FileDirectories(_parts), _parts.Descriptors.HeldFiles);
+        _spaceRelease = SpaceRelease.For(NodeSetup.FileDirectories(_parts), _parts.Descriptors.HeldFiles);
+        if (_spaceRelease is not null)
+            _parts.Jobs.StartBlocking("space-release", _spaceRelease.Run, _stopping.Token);
         return _node;
     }
 
@@ -263,7 +262,7 @@ internal sealed class KvServer : IAsyncDisposable
         if (_archive is null)
             MemberArchive.RemoveQueue(Options, _parts.Files, Logger);
         else
-            _archive.Start(node, network, Options.DataDirectory);
+            _archive.Start(node, network, _parts.Jobs, Options.DataDirectory);
         ArchiveQuestions.Handle(network, _archive is null ? null : _archive.Answer);
         _parts.Metrics.Network = network;
         _parts.Metrics.Peers.Rivals = gate.Rivals;

@@ -24,6 +24,9 @@ internal static class MemberProcess
     /// </summary>
     private static bool _logsErrorsToStandardError;
 
+    private static ReadOnlySpan<byte> NoExplanation =>
+        "the process is stopping after an error, and lacks the memory to describe it\n"u8;
+
     public static async Task<int> RunAsync(ServerOptions options, ProcessStop stop)
     {
         MemberMemory.LimitHeaps(options.Memory);
@@ -113,6 +116,20 @@ internal static class MemberProcess
         // Many threads may fail because of the same disk. Only the first one logs it.
         if (Interlocked.Exchange(ref _isEnding, 1) != 0)
             Thread.Sleep(Timeout.Infinite);
+        try
+        {
+            ExplainAndEnd(logger, lane, exception);
+        }
+        catch (Exception)
+        {
+            // The heap may be too full for the explanation. An unhandled exception would come back here, and hang.
+            ProcessEnd.Now(ExitFailure, NoExplanation);
+        }
+    }
+
+    [DoesNotReturn]
+    private static void ExplainAndEnd(ILogger logger, string lane, Exception exception)
+    {
         var message = exception switch
         {
             StorageException => "the storage failed; the process is stopping",

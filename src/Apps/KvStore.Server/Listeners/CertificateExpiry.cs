@@ -27,14 +27,22 @@ internal sealed class CertificateExpiry(
         .. files.Select(static file => (file.Path, file.Source.Current())),
     ];
 
-    /// <summary>Completes when the latest hourly check has logged its lines.</summary>
-    public Task Logged { get; private set; } = Task.CompletedTask;
-
-    /// <summary>Checks the certificates now, and then every hour until the timer is disposed.</summary>
-    public ITimer StartLogging()
+    /// <summary>Logs the certificates that have expired or expire soon.</summary>
+    public void Log()
     {
-        Log();
-        return time.CreateTimer(_ => Logged = LogAgainAsync(), state: null, _warnInterval, _warnInterval);
+        foreach (var (path, certificate) in FirstToExpire())
+            Log(path, certificate, logger, time.GetUtcNow());
+    }
+
+    /// <summary>Checks the certificates now, and then every hour.</summary>
+    public async Task RunAsync(CancellationToken stopping)
+    {
+        while (true)
+        {
+            Log();
+            await Task.Delay(_warnInterval, time, stopping);
+            await RefreshAsync().WaitAsync(stopping);
+        }
     }
 
     /// <summary>Rereads changed files. If a read hangs, that file's previous certificates are kept.</summary>
@@ -56,18 +64,6 @@ internal sealed class CertificateExpiry(
         Log(paths.Certificate, CertificatesOf(material).MinBy(EndOf)!, logger, now);
         if (material.Authorities is { } authorities)
             Log(paths.TrustedAuthorities, authorities.MinBy(EndOf)!, logger, now);
-    }
-
-    private async Task LogAgainAsync()
-    {
-        await RefreshAsync();
-        Log();
-    }
-
-    private void Log()
-    {
-        foreach (var (path, certificate) in FirstToExpire())
-            Log(path, certificate, logger, time.GetUtcNow());
     }
 
     private static void Log(string path, X509Certificate2 certificate, ILogger logger, DateTimeOffset now)

@@ -22,12 +22,7 @@ internal sealed class StoreMerges(IKvNode node, PendingCalls calls)
             _waiting.Add(id);
             if (_isRunning)
                 return;
-            _ = Task.Factory.StartNew(
-                Run,
-                CancellationToken.None,
-                TaskCreationOptions.LongRunning,
-                TaskScheduler.Default
-            );
+            _ = Grpc.BlockingWork.RunAsync(Run);
             _isRunning = true;
         }
     }

@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using Grpc.Core;
+using KvStore.Grpc;
 using KvStore.Grpc.Server;
 using KvStore.Node;
 using KvStore.Platform;
@@ -85,11 +86,9 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
     /// Reads the whole store on a dedicated thread, because other calls need the pool's one thread per core.
     /// </summary>
     private static Task<SnapshotImage?> LayOutAsync(IOrderedStore store, CancellationToken ending) =>
-        Task.Factory.StartNew(
+        BlockingWork.RunAsync(
             () => SnapshotImage.Of(store, () => !ending.IsCancellationRequested),
-            CancellationToken.None,
-            TaskCreationOptions.LongRunning,
-            TaskScheduler.Default
+            CancellationToken.None
         );
 
     private static async ValueTask SendAsync(

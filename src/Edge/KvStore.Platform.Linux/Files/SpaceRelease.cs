@@ -52,8 +52,8 @@ public sealed class SpaceRelease : IDisposable
     private readonly Dictionary<string, SafeFileHandle> _held = new(StringComparer.Ordinal);
     private readonly Queue<SafeFileHandle> _removed = new();
     private readonly Dictionary<string, DateTime> _changed = new(StringComparer.Ordinal);
+    private readonly Lock _running = new();
     private readonly WakeSignal _stopped = new();
-    private Thread? _thread;
 
     /// <summary>
     /// Keeps at most <paramref name="filesMax"/> files below these directories open, removed ones included, each with a
@@ -66,24 +66,29 @@ public sealed class SpaceRelease : IDisposable
     }
 
     /// <inheritdoc cref="SpaceRelease(IEnumerable{string}, int)"/>
-    public static SpaceRelease Start(IEnumerable<string> directories, int filesMax)
+    /// <remarks>Returns null if no directory is on a disk that needs this.</remarks>
+    public static SpaceRelease? For(IEnumerable<string> directories, int filesMax)
     {
-        var release = new SpaceRelease(directories.Where(MountFacts.Discards), filesMax);
-        if (release._directories.Length > 0)
-        {
-            release._thread = new Thread(release.Run) { Name = "space release", IsBackground = true };
-            release._thread.Start();
-        }
-
-        return release;
+        string[] discarding = [.. directories.Where(MountFacts.Discards)];
+        return discarding.Length > 0 ? new SpaceRelease(discarding, filesMax) : null;
     }
 
+    /// <summary>Frees space on the calling thread until the token is cancelled. Safe to run again.</summary>
+    public void Run(CancellationToken stopping)
+    {
+        using var waking = stopping.Register(_stopped.Set);
+        lock (_running)
+            ReleaseUntilStopped();
+    }
+
+    /// <summary>Waits until <see cref="Run"/> has returned. Cancel its token first.</summary>
     public void Dispose()
     {
-        _stopped.Set();
-        _thread?.Join();
-        foreach (var file in _held.Values.Concat(_removed))
-            file.Dispose();
+        lock (_running)
+        {
+            foreach (var file in _held.Values.Concat(_removed))
+                file.Dispose();
+        }
     }
 
     /// <summary>Opens new files, and finds the open files that were removed.</summary>
@@ -154,7 +159,7 @@ public sealed class SpaceRelease : IDisposable
 
     private long WaitingBytes() => _removed.Sum(RandomAccess.GetLength);
 
-    private void Run()
+    private void ReleaseUntilStopped()
     {
         long? polled = null;
         var pause = TimeSpan.Zero;
