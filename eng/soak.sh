@@ -8,6 +8,7 @@ soak_runs() {
   cat <<TABLE
 swarm          simulate --swarm 1800 $(($1 * 100000))
 swarm-archive  simulate --archive --seeds $1..$(($1 + 999))
+swarm-damage   simulate --damage --seeds $1..$(($1 + 1999))
 swarm-overload simulate --overload --seeds $1..$(($1 + 1999))
 procedures     simulate --procedures --seeds $1..$(($1 + 9999))
 directories    simulate --directories --seeds $1..$(($1 + 9999))

@@ -134,6 +134,29 @@ tests:
               runbook_url: file:///usr/share/doc/kvstore/troubleshoot/index.md#membercannotcatchup
       - {alertname: MemberCannotCatchUp, eval_time: 10m, exp_alerts: []}
 
+  - name: damage fires if it is not repaired, or if it keeps returning
+    interval: 1m
+    input_series:
+      - {series: 'kvstore_store_damaged{job="kvstore", instance="a"}', values: 1x9}
+      - {series: 'kvstore_store_damaged{job="kvstore", instance="b"}', values: 1 1 0x7}
+      - {series: 'kvstore_store_recent_repairs{job="kvstore", instance="a"}', values: 3x9}
+      - {series: 'kvstore_store_recent_repairs{job="kvstore", instance="b"}', values: 1 1 2x7}
+    alert_rule_test:
+      - alertname: StoreDamaged
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: kvstore, instance: a}
+            exp_annotations:
+              summary: "a has a damaged store, and has not repaired it."
+              runbook_url: file:///usr/share/doc/kvstore/troubleshoot/index.md#storedamaged
+      - alertname: DiskDamagesStores
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: kvstore, instance: a}
+            exp_annotations:
+              summary: "The disk of a has damaged 3 stores within a week."
+              runbook_url: file:///usr/share/doc/kvstore/troubleshoot/index.md#diskdamagesstores
+
   - name: members that differ fire once, until they agree
     interval: 5m
     input_series:

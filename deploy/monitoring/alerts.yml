@@ -166,6 +166,21 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value }} % of its file descriptors or client connections."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#filedescriptorslow'
+      - alert: StoreDamaged
+        # A member with a sound peer repairs a store of several gigabytes within this time.
+        expr: kvstore_store_damaged > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has a damaged store, and has not repaired it."
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#storedamaged'
+      - alert: DiskDamagesStores
+        # At this number, the member makes no further repair.
+        expr: kvstore_store_recent_repairs >= 3
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} has damaged {{ $value }} stores within a week."
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#diskdamagesstores'
       - alert: MembersDiffer
         # Both members of a pair report their difference.
         expr: max by (job) (kvstore_peer_data_differs) > 0

@@ -13,6 +13,7 @@ public sealed partial class WallClockTests
     {
         ["MemberArchive.cs"] = "the dates of archived changes",
         ["NodeSetup.cs"] = "the first term of a forced cluster is made from the date",
+        ["ServerParts.cs"] = "the dates of repairs, which must outlast a restart",
         ["FileArchiveStore.cs"] = "the age of files that a crash has left",
         ["AuditLine.cs"] = "a date that is written",
         ["RunRecord.cs"] = "a date that is written",

@@ -20,6 +20,7 @@ internal sealed class FaultRun : IAsyncDisposable
     private readonly HistoryFile _history;
     private readonly Network _network = new();
     private readonly CleaningCount _cleanings = new();
+    private readonly StoreDamages _damages;
     private readonly RealCluster _cluster;
     private readonly List<RealClient> _clients = [];
     private readonly List<Application> _applications = [];
@@ -35,6 +36,7 @@ internal sealed class FaultRun : IAsyncDisposable
         _options = options;
         _history = new HistoryFile(Path.Combine(options.Folder, HistoryName));
         _cluster = new RealCluster(options);
+        _damages = new StoreDamages(_history);
         _faults = options.Kinds.Distinct().ToDictionary(static kind => kind, static _ => 0);
     }
 
@@ -46,6 +48,7 @@ internal sealed class FaultRun : IAsyncDisposable
         var judgment = HistoryChecker.Judge(_history.SoFar(), isComplete: end.IsCompletedSuccessfully);
         Console.WriteLine($"faults: {string.Join(", ", _faults.Select(static kind => $"{kind.Value} {kind.Key}"))}");
         Console.WriteLine($"cleanings of the stores: at least {_cleanings.Total}");
+        Console.WriteLine($"damaged stores: {_damages.Damaged}; repairs from a peer: {_damages.Repaired}");
         _applications.ForEach(static application => Console.WriteLine($"answers of {application}"));
         Console.WriteLine(
             $"checked: {string.Join(", ", judgment.Reached.Select(static one => $"{one.Value} {one.Key}"))}"
@@ -57,6 +60,8 @@ internal sealed class FaultRun : IAsyncDisposable
         var missed = Cases.All.Except(judgment.Reached.Keys).ToList();
         if (_cleanings is { IsExpected: true, Total: 0 })
             missed.Add("cleaning of a store");
+        if (_damages is { Damaged: >= StoreDamages.DamagesPerRepairMax, Repaired: 0 })
+            missed.Add("repair of a store");
         var hasPassed = end.IsCompletedSuccessfully && judgment.Contradiction is null;
         if (!hasPassed || !_options.IsLong || missed.Count == 0)
             return hasPassed;
@@ -92,7 +97,10 @@ internal sealed class FaultRun : IAsyncDisposable
         loops.Add(witness.CompactAsync(_stopping.Token));
         loops.ForEach(loop => Guard(loop, mayEnd: true));
 
-        await InjectFaultsAsync(new FaultInjector(_cluster, _network, _history, witness, _options), chance.Fork());
+        await InjectFaultsAsync(
+            new FaultInjector(_cluster, _network, _history, witness, _damages, _options),
+            chance.Fork()
+        );
 
         await UntilEnoughWasDoneAsync();
         _history.Note("the clients stop");

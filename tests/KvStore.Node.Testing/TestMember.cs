@@ -77,8 +77,11 @@ public sealed class TestMember
         _requests = (Id.Value << 48) | ((ulong)++_starts << 40);
         Process.Run(() =>
         {
+            var damage = new KnownDamage();
+            StoreOptions.ReadFailed = damage.OnReadFailed;
             var platform = new NodePlatform
             {
+                Damage = damage,
                 Files = Disk,
                 Stores = Stores,
                 Network = _cluster.Network.LinkOf(Process),

@@ -14,6 +14,7 @@ const string Usage = """
     ./build.sh simulate --story TEXT [N]     one such story, as the search has printed it, with its transcript
     With --raft first: clusters of consensus, log and disk only, instead of whole members.
     With --archive first: whole members with an archive, whose store loses, delays and repeats uploads.
+    With --damage first: stores are damaged, too, and the members repair them.
     With --overload first: sound members get more writes than they can do.
     With --directories first: data directories are rolled back, wiped, swapped and cloned.
     With --procedures first: an operator recovers, restores and replaces members; --archive may follow.
@@ -48,6 +49,12 @@ if (args is ["--overload", ..])
 {
     run = NodeRun.RunOverloaded;
     report = OverloadPhase.NewReport();
+    args = args[1..];
+}
+if (args is ["--damage", ..])
+{
+    run = NodeRun.RunWithDamage;
+    report = DamageFaults.NewReport();
     args = args[1..];
 }
 if (args is ["--archive", ..])

@@ -51,6 +51,9 @@ public interface IKvNode
 
     StoreBacklog StoreBacklog { get; }
 
+    /// <inheritdoc cref="KnownDamage.Cause"/>
+    string? Damage { get; }
+
     /// <summary>
     /// Opens a view of the data that this member has applied, to read on the caller's own thread. For a linearizable
     /// read, first ask for <see cref="NodeRequest.ReadIndex"/>, unless <see cref="NodeStatus.AnswersAlone"/> is true.

@@ -17,7 +17,7 @@ namespace KvStore.Node;
 /// every member that applies the entry passes on a reply with it. The API takes the first bits from the member's id and
 /// starts the rest at a random number.
 /// </remarks>
-public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
+public sealed class KvNode : IKvNode, IRepairTarget, IDisposable
 {
     private readonly ILane<ConsensusMessage> _consensus;
     private readonly ILane<LogMessage> _logLane;
@@ -28,7 +28,7 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
     private readonly WatchLane _watchLane;
     private readonly BackgroundLane _backgroundLane;
     private readonly StoreCatalog _catalog;
-    private readonly StoreCheck _storeCheck;
+    private readonly KnownDamage _damage;
     private readonly StatusPublisher _status;
     private readonly PublishedStore _stores;
     private readonly PeerCodec _codec;
@@ -91,27 +91,32 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
             Meter = Vitals.Watch,
         };
         _catalog = restored.Catalog;
-        _storeCheck = new StoreCheck(options);
+        _damage = platform.Damage;
+        _damage.Attach(_catalog, platform.Trace);
         var firstSnapshotId = prng.NextUInt64() >> 1;
         var room = new SnapshotRoom(options, self, platform.Files, Vitals);
+        var repairs = new RepairIntake(options, new RepairRoom(options, platform.Files, _catalog), _catalog);
         var jobs = new BackgroundJobs(
             new SnapshotSender(
                 options,
                 self,
                 _catalog,
+                _damage,
                 sender,
                 backgroundTo.Consensus,
                 platform.Trace,
                 firstSnapshotId
             ),
-            new SnapshotReceiver(options, room, _catalog, sender, backgroundTo.Consensus, platform.Trace),
+            new SnapshotReceiver(options, room, repairs, _catalog, sender, backgroundTo.Consensus, platform.Trace),
             new KvHashQueue(options, platform.Replies),
             new StoreCopies(options, _catalog, platform.Replies),
-            _storeCheck
+            new StoreScrub(options, platform.Files, _damage, platform.Trace),
+            repairs
         );
         _backgroundLane = new BackgroundLane(platform, options, _catalog, restored.Store, backgroundTo, jobs)
         {
             Meter = Vitals.Background,
+            LogMark = _log.Mark,
             BeforeAdopt = platform.BeforePromise + platform.BeforeAdopt,
         };
 
@@ -205,6 +210,8 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
 
     public StoreBacklog StoreBacklog => _stores.Current.Store.Backlog;
 
+    public string? Damage => _damage.Cause;
+
     internal Vitals Vitals { get; }
 
     /// <summary>
@@ -278,11 +285,11 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
     /// <summary>The directory of the member's store, which changes with each received snapshot. Any thread.</summary>
     public string StorePath => _catalog.Current;
 
-    /// <summary>False for a copy, a snapshot that is still received, and a replaced store. Any thread.</summary>
-    public bool IsOwnStore(string directory) => directory == _catalog.Current;
-
-    /// <summary>Asks the Background lane to read the member's whole store, to find any damage. Any thread.</summary>
-    public void CheckStore() => _storeCheck.Request();
+    public void Expect(StoreRepair repair)
+    {
+        if (!TryAsk(RequestId.None, new NodeRequest.ExpectStore(repair)))
+            repair.GiveUp(RepairIntake.Busy);
+    }
 
     public bool TryPost(in WatchMessage message) => _watchLane.TryPost(message);
 

@@ -286,6 +286,17 @@ public sealed record NodeOptions
     /// </summary>
     public int WaitingHashesMax { get; init; } = 1_024;
 
+    /// <summary>
+    /// How often the <see cref="StoreScrub"/> reads the whole store. If null, it runs only after a read has failed.
+    /// </summary>
+    public TimeSpan? ScrubInterval { get; init; }
+
+    /// <summary>
+    /// The bytes that one step of the scrub reads. A small cloud volume delivers them in 30 ms, and each step must open
+    /// the store's files anew.
+    /// </summary>
+    public long ScrubStepBytes { get; init; } = 4L << 20;
+
     /// <summary>How long a store that a snapshot replaced stays open for calls that were about to read it.</summary>
     public TimeSpan OldStoreGrace { get; init; } = TimeSpan.FromSeconds(10);
 

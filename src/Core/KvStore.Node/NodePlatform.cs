@@ -22,6 +22,9 @@ public sealed record NodePlatform
 
     public required ITraceSink Trace { get; init; }
 
+    /// <summary>The composition root passes the failed reads of <see cref="Stores"/> on to this object.</summary>
+    public KnownDamage Damage { get; init; } = new();
+
     /// <summary>
     /// Called with the members, alarms and auth state at the start, and then by the Apply lane after each entry or
     /// snapshot that may have changed them.

@@ -102,10 +102,9 @@ public abstract record NodeRequest(NodeLane Lane)
     public sealed record SendStore(MemberId To, Term Term) : NodeRequest(NodeLane.Background);
 
     /// <summary>
-    /// Hands the next snapshot from the repair's source member to the repair, instead of to raft. Null cancels this.
-    /// There is no answer.
+    /// Hands the next snapshot from the repair's donor to the repair, instead of to raft. There is no answer.
     /// </summary>
-    public sealed record ExpectStore(StoreRepair? Repair) : NodeRequest(NodeLane.Background);
+    public sealed record ExpectStore(StoreRepair Repair) : NodeRequest(NodeLane.Background);
 
     public sealed record ReadIndexRequest() : NodeRequest(NodeLane.Consensus);
 

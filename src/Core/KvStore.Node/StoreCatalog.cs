@@ -11,9 +11,10 @@ namespace KvStore.Node;
 /// crash leaves behind are listed in the catalog, and the next start removes them (D11).
 /// </summary>
 /// <remarks>
-/// The file has the lines "current NAME", "discard NAME" and "log INDEX TERM" (see <see cref="LogBegins"/>). The last
-/// line is "sum CRC-32C", the checksum of the preceding lines. A new file is written, synced and renamed to replace the
-/// old one. While the member runs, the Background lane owns the catalog.
+/// The file has the lines "current NAME", "discard NAME", "damaged NAME" and "log INDEX TERM" (see
+/// <see cref="LogBegins"/>). Older releases read "damaged" as "discard". The last line is "sum CRC-32C", the checksum
+/// of the preceding lines. A new file is written, synced and renamed to replace the old one. While the member runs, the
+/// Background lane owns the catalog.
 /// </remarks>
 internal sealed class StoreCatalog
 {
@@ -35,6 +36,7 @@ internal sealed class StoreCatalog
     private readonly string _directory;
     private readonly SortedSet<string> _discard = new(StringComparer.Ordinal);
     private volatile string _current = "";
+    private string? _damaged;
     private ulong _number;
 
     private StoreCatalog(IFileSystem files, IOrderedStoreProvider stores, string directory)
@@ -46,6 +48,15 @@ internal sealed class StoreCatalog
 
     /// <summary>The path of the member's store. Any thread.</summary>
     public string Current => Path(_current);
+
+    /// <summary>
+    /// The path of the damaged store that the last repair has replaced, or null. It is kept until the next repair, or
+    /// until the disk needs its room (<see cref="RepairRoom"/>).
+    /// </summary>
+    public string? Damaged => _damaged is null ? null : Path(_damaged);
+
+    /// <summary>An estimate of the disk space of the member's store, which need not be open.</summary>
+    public long CurrentBytes => _stores.BytesOf(Current);
 
     /// <summary>True if there was no catalog: the member has no store yet.</summary>
     public bool WasEmpty { get; private set; }
@@ -180,6 +191,24 @@ internal sealed class StoreCatalog
         Save();
     }
 
+    /// <summary>As <see cref="Adopt"/>, but keeps the old store as <see cref="Damaged"/>.</summary>
+    public void ReplaceDamaged(string path, (LogIndex Index, Term Term) logBegins)
+    {
+        if (_damaged is not null)
+            _discard.Add(_damaged);
+        _damaged = _current;
+        Adopt(path, logBegins, keepsOld: true);
+    }
+
+    public void DiscardDamaged()
+    {
+        var path = Damaged!;
+        _discard.Add(_damaged!);
+        _damaged = null;
+        Discard(path);
+        Trace?.Emit(new TraceEvent(TraceKind.DamagedStoreRemoved, Detail: path));
+    }
+
     /// <summary>
     /// Records that the log must start after this entry. Call this before the store moves past the end of the log.
     /// </summary>
@@ -273,6 +302,8 @@ internal sealed class StoreCatalog
 
             if (line[..space] == "current")
                 _current = name;
+            else if (line[..space] == "damaged")
+                _damaged = name;
             else
                 _discard.Add(name);
             _number = Math.Max(_number, NumberOf(name));
@@ -308,6 +339,8 @@ internal sealed class StoreCatalog
         var text = new StringBuilder().Append("current ").Append(_current).Append('\n');
         foreach (var name in _discard)
             text.Append("discard ").Append(name).Append('\n');
+        if (_damaged is not null)
+            text.Append("damaged ").Append(_damaged).Append('\n');
         if (LogBegins is { } begins)
             text.Append(CultureInfo.InvariantCulture, $"log {begins.Index.Value} {begins.Term.Value}\n");
         text.Append(SumLine(text.ToString()));

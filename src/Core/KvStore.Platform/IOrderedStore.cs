@@ -60,6 +60,23 @@ public interface IOrderedStore : IDisposable
         Scan(fromInclusive, toExclusive);
 
     /// <summary>
+    /// Reads about this many bytes of the store from the disk, past all caches, and throws if they are damaged. Returns
+    /// the position for the next call, or null at the end. The first position is empty, and any bytes are a valid one.
+    /// </summary>
+    byte[]? Scrub(ReadOnlySpan<byte> position, long bytesMax)
+    {
+        // The default suits stores that have no caches, and no data that a scan skips.
+        using var scan = Scan(position, []);
+        for (var bytes = 0L; scan.MoveNext(); bytes += scan.Key.Length + scan.Value.Length)
+        {
+            if (bytes >= bytesMax)
+                return scan.Key.ToArray();
+        }
+
+        return null;
+    }
+
+    /// <summary>
     /// Makes every batch written before this call durable. May take long; other calls continue meanwhile.
     /// </summary>
     void Flush();
@@ -118,6 +135,9 @@ public interface IOrderedStoreProvider
 
     /// <summary>The path of a damaged table that the store's own errors may fail to name, or null.</summary>
     string? FindMalformedTable(string directory) => null;
+
+    /// <summary>An estimate of the disk space of a store, which may be damaged. Zero if it is unknown.</summary>
+    long BytesOf(string directory) => 0;
 
     /// <summary>Removes a store and its directory. The store must be closed.</summary>
     void Destroy(string directory);

@@ -96,6 +96,9 @@ public enum PeerFeatures
     /// <summary>A member tells its digest of what it applied.</summary>
     Digests = 256,
 
+    /// <summary>The leader may tell a lagging member that its own store is damaged.</summary>
+    DamageReports = 512,
+
     All =
         Health
         | ProposalsInTerm
@@ -105,7 +108,8 @@ public enum PeerFeatures
         | CallBacks
         | ComparedTables
         | ReadReplicas
-        | Digests,
+        | Digests
+        | DamageReports,
 }
 
 /// <summary>

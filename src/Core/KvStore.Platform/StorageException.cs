@@ -19,6 +19,9 @@ public sealed class StorageException : Exception
 
     public StorageFailure Failure { get; }
 
+    /// <summary>For a failed read: false if the cause says nothing about the data, as a lack of descriptors.</summary>
+    public bool MayBeDamage => Failure is StorageFailure.Corrupt or StorageFailure.Io or StorageFailure.NotFound;
+
     /// <summary>
     /// True if a start failed because the member's store is damaged, while its log and its catalog of stores are sound.
     /// Another member's store can then replace the damaged one. A store that is missing as a whole is not damaged.

@@ -147,4 +147,18 @@ public enum TraceKind
 
     /// <summary>An unused store could not be removed. Detail has its path and the cause.</summary>
     StoreLeftBehind,
+
+    /// <summary>The member's store cannot be read. Detail has the file and the cause.</summary>
+    StoreDamaged,
+
+    /// <summary>A copy of the member's store cannot be read. Detail has the file and the cause.</summary>
+    StoreCopyUnreadable,
+
+    /// <summary>
+    /// A pass of the scrub has ended without a failure. A is its time in ticks. B is 1 if damage was known until now.
+    /// </summary>
+    StoreScrubbed,
+
+    /// <summary>The damaged store that a repair had kept is removed, for lack of room. Detail has its path.</summary>
+    DamagedStoreRemoved,
 }

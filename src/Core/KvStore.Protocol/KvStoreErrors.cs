@@ -18,6 +18,9 @@ public static class KvStoreErrors
     /// </summary>
     public const string SuspendedPrefix = "kvstore: this member has stopped serving: ";
 
+    /// <summary>The prefix of the error in a member's status that names the damage in its store.</summary>
+    public const string DamagedPrefix = "kvstore: the store is damaged: ";
+
     /// <summary>Follows <see cref="SuspendedPrefix"/> if the member's data is wrong, and not only old.</summary>
     public const string DataDiffers = "its data differs from the voters'";
 
@@ -58,6 +61,17 @@ public static class KvStoreErrors
     public static readonly EtcdError AppliedWithoutResponse = new(
         GrpcCode.Unavailable,
         "kvstore: the request was applied, but its response is too large for this member: read the keys in pages"
+    );
+
+    /// <summary>Has the code Unavailable, with which etcd's clients repeat a read at another member.</summary>
+    public static readonly EtcdError StoreUnreadable = new(
+        GrpcCode.Unavailable,
+        "kvstore: this member cannot read its store: use another member, and see the cause in this member's log"
+    );
+
+    public static readonly EtcdError AppliedWithUnreadableResponse = new(
+        GrpcCode.Unavailable,
+        "kvstore: the request was applied, but this member cannot read the response from its store"
     );
 
     public static readonly EtcdError ResponseBeyondMemory = new(

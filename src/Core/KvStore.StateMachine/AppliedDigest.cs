@@ -66,11 +66,8 @@ internal sealed class AppliedDigest
         {
             var key = _writer.KeyAt(i * size.Keys / samples, inBytes: false);
             Check.That(_writer.TryGet(key, Revision.Zero, out var version), "a key with a position is live");
-            if (version.StoredBytes > SampledPairBytesMax)
-                continue;
-            pair.Clear();
-            _writer.CopyKeyValue(version, pair);
-            checksum = Crc32C.Append(checksum, pair.WrittenSpan);
+            if (version.StoredBytes <= SampledPairBytesMax && TryCopy(version, pair))
+                checksum = Crc32C.Append(checksum, pair.WrittenSpan);
         }
 
         _points.Clear();
@@ -101,6 +98,24 @@ internal sealed class AppliedDigest
         BinaryPrimitives.WriteUInt64BigEndian(record, last.Index.Value);
         BinaryPrimitives.WriteUInt32BigEndian(record[sizeof(ulong)..], last.Checksum);
         _writer.Batch.Put(RecordKey, record);
+    }
+
+    /// <summary>
+    /// A damaged pair must not stop the member (DAMAGE-2). Without that pair, the digest differs from the peers' until
+    /// the store is repaired.
+    /// </summary>
+    private bool TryCopy(in KeyVersion version, ByteWriter pair)
+    {
+        pair.Clear();
+        try
+        {
+            _writer.CopyKeyValue(version, pair);
+            return true;
+        }
+        catch (StorageException failed) when (failed.MayBeDamage)
+        {
+            return false;
+        }
     }
 
     private void Keep(LogIndex index, uint checksum)

@@ -45,6 +45,9 @@ public static class StateTables
 
     public static void DeleteOrphan(StoreBatch batch, LeaseId lease) => LeaseRecords.DeleteOrphan(batch, lease);
 
+    /// <inheritdoc cref="ClusterState.History"/>
+    public static ulong History(IOrderedStore store) => ClusterRecords.LoadHistory(store);
+
     /// <summary>The target version of a downgrade; empty if there is none.</summary>
     public static string DowngradeTarget(IOrderedStore store) => ClusterRecords.LoadDowngrade(store);
 

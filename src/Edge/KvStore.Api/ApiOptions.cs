@@ -41,6 +41,9 @@ public sealed record ApiOptions
     /// <summary>Null unless the member has an archive.</summary>
     public Func<Protocol.Archives.ArchiveStatus>? ArchiveStatus { get; init; }
 
+    /// <summary>How often the member has replaced a damaged store in the last week.</summary>
+    public Func<int> RecentRepairs { get; init; } = static () => 0;
+
     /// <summary>--max-txn-ops.</summary>
     public int TxnOpsMax { get; init; } = 128;
 

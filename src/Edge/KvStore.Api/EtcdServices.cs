@@ -129,7 +129,8 @@ public sealed class EtcdServices : IDisposable
             measures,
             quota.Size,
             new LimitMetrics(node, accounts),
-            () => leases.Renewals
+            () => leases.Renewals,
+            options
         );
     }
 

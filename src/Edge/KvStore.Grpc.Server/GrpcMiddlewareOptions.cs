@@ -48,6 +48,9 @@ public sealed record GrpcMiddlewareOptions
     /// </summary>
     public Action<GrpcCall, GrpcStatus>? OnFinished { get; init; }
 
+    /// <summary>Returns the status for an exception that the handlers may let through, or null.</summary>
+    public Func<Exception, GrpcStatus?>? StatusOfException { get; init; }
+
     /// <summary>
     /// Called with an unexpected exception of a handler. The caller gets only "internal error". Must not throw.
     /// </summary>

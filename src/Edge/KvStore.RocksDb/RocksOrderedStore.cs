@@ -38,6 +38,7 @@ public sealed class RocksOrderedStore : IOrderedStore
     private readonly ReadOptionsHandle _pointRead = new(upperBoundExclusive: [], fillCache: true, aheadBytes: 0);
     private readonly ReadOptionsHandle _cachedRead = ReadOptionsHandle.WithoutDisk();
     private readonly BatchReads _batches;
+    private readonly DiskScrub _scrub;
     private readonly CancellationTokenSource _closing = new();
 
     /// <summary>Held during a merge or a cleaning.</summary>
@@ -61,6 +62,7 @@ public sealed class RocksOrderedStore : IOrderedStore
         _directory = directory;
         _options = options;
         _batches = new BatchReads(database, options);
+        _scrub = new DiskScrub(database, directory);
         if (Layout == StoreLayout.Unified)
             return;
         try
@@ -174,15 +176,28 @@ public sealed class RocksOrderedStore : IOrderedStore
         var started = Stopwatch.GetTimestamp();
         if (batch.Count > 0)
         {
-            if (_split is null)
-                WriteUnified(batch);
-            else if (_split.Write(batch))
-                _cleaning!.Wake();
-            _large.OnWritten(batch);
-            Resize(batch.Length);
+            try
+            {
+                WriteRecords(batch);
+            }
+            catch (StorageException failed) when (ErrorString.IsOfUnreadableTable(failed))
+            {
+                _options.ReadFailed?.Invoke(failed);
+                throw;
+            }
         }
 
         _options.Written?.Invoke(Stopwatch.GetElapsedTime(started));
+    }
+
+    private void WriteRecords(StoreBatch batch)
+    {
+        if (_split is null)
+            WriteUnified(batch);
+        else if (_split.Write(batch))
+            _cleaning!.Wake();
+        _large.OnWritten(batch);
+        Resize(batch.Length);
     }
 
     private void WriteUnified(StoreBatch batch)
@@ -234,11 +249,29 @@ public sealed class RocksOrderedStore : IOrderedStore
             ?? new RocksScan(IteratorHandle.Open(_database.Tables, options), fromInclusive, _options.ReadFailed);
     }
 
+    public byte[]? Scrub(ReadOnlySpan<byte> position, long bytesMax)
+    {
+        var next = _scrub.Read(_sizes, position, bytesMax);
+        if (next is null)
+            _cleaner?.RetryUnreadableFiles();
+        return next;
+    }
+
     public void Flush()
     {
-        BeginMerging();
-        var started = Stopwatch.GetTimestamp();
-        _database.Flush();
+        long started;
+        try
+        {
+            BeginMerging();
+            started = Stopwatch.GetTimestamp();
+            _database.Flush();
+        }
+        catch (StorageException failed) when (ErrorString.IsOfUnreadableTable(failed))
+        {
+            _options.ReadFailed?.Invoke(failed);
+            throw;
+        }
+
         _cleaning?.Wake();
         _options.Flushed?.Invoke(Stopwatch.GetElapsedTime(started));
     }
@@ -360,7 +393,19 @@ public sealed class RocksOrderedStore : IOrderedStore
         if (_options.FreeBytes(_directory) < tablesBytes + _options.LogReserveBytes)
             _cleaner?.AwaitFreedSpace(_closing.Token);
         RequireSpace(tablesBytes, "merge");
+        ReadTables();
         _database.Tables.Merge(first: [], last: []);
+    }
+
+    /// <summary>
+    /// RocksDB refuses all writes once a merge has met damage. A read meets that damage without harm (DAMAGE-2).
+    /// </summary>
+    private void ReadTables()
+    {
+        using var options = new ReadOptionsHandle(upperBoundExclusive: [], fillCache: false, GrowingReadBytes);
+        using var scan = new RocksScan(IteratorHandle.Open(_database.Tables, options), [], _options.ReadFailed);
+        while (scan.MoveNext())
+            _closing.Token.ThrowIfCancellationRequested();
     }
 
     private static long BytesOf(ColumnFamily family)

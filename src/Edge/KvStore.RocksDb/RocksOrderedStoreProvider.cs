@@ -23,7 +23,13 @@ public sealed class RocksOrderedStoreProvider : IOrderedStoreProvider
     public IOrderedStore Open(string directory) => Open(directory, _options);
 
     public IOrderedStore OpenLike(string directory, string model) =>
-        Open(directory, _options with { Layout = _options.Layout ?? LayoutOf(model) });
+        Open(
+            directory,
+            _options with
+            {
+                Layout = _options.Layout ?? StoreDirectory.LayoutIfReadable(_options.Pins.Resolve(model)),
+            }
+        );
 
     public IOrderedStore? OpenForReading(string directory) => RocksOrderedStore.OpenForReading(directory, _options);
 
@@ -47,6 +53,18 @@ public sealed class RocksOrderedStoreProvider : IOrderedStoreProvider
         {
             Report(damage);
             throw;
+        }
+    }
+
+    public long BytesOf(string directory)
+    {
+        try
+        {
+            return RocksOrderedStore.TableFilesIn(_options.Pins.Resolve(directory)).Bytes;
+        }
+        catch (Exception unreadable) when (unreadable is IOException or UnauthorizedAccessException)
+        {
+            return 0;
         }
     }
 

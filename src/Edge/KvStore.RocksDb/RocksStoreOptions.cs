@@ -114,8 +114,8 @@ public sealed record RocksStoreOptions
     public int InfoLogFilesMax { get; init; } = 4;
 
     /// <summary>
-    /// Called when an open store cannot be read, before the reader gets the exception: a process that cannot read its
-    /// store must stop, not just fail one call. Any thread.
+    /// Called when an open store cannot be read, before the reader gets the exception. The reader may also be a merge,
+    /// whose failure reaches the writer. Any thread.
     /// </summary>
     public Action<StorageException>? ReadFailed { get; init; }
 

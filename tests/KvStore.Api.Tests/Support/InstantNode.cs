@@ -70,6 +70,8 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
 
     public StoreBacklog StoreBacklog => default;
 
+    public string? Damage => null;
+
     public long RetainedBytes { get; set; }
 
     public long? BytesPerSecondMax { get; set; }

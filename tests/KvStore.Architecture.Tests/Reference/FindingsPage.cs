@@ -60,6 +60,11 @@ internal static class FindingsPage
         ),
         [Ailment.PeerUrlUnreachable] = (Warning, "A member connects to others, which cannot connect to its peer URL."),
         [Ailment.PeersDisconnected] = (Warning, "Two members have the same leader, but no connection to each other."),
+        [Ailment.StoreDamaged] = (Critical, "A member cannot read a part of its store, and has not repaired it yet."),
+        [Ailment.DiskDamagesStores] = (
+            "notice",
+            $"A member has replaced a damaged store in the last week. This is critical at {Count(Of("DamageChecks.RepairsMax"))} repairs."
+        ),
         [Ailment.DiskLow] = (
             Warning,
             $"Less than {Percent(Of("DiskChecks.FreeRatioMin"))} of a member's disk is free, and less than {(double)Of("DiskChecks.FreeBytesMin") / 1e9} GB. "

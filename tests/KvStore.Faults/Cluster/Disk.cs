@@ -59,7 +59,35 @@ internal sealed class Disk(int machine, bool isImage)
             .GroupBy(TypeOf)
             .ToList();
         var withData = types.FindAll(static type => type.Key is ".wal" or ".sst");
-        var path = chance.Pick([.. chance.Pick(withData.Count > 0 && chance.Chance(2, 3) ? withData : types)]);
+        return FlipBitsIn(
+            chance.Pick([.. chance.Pick(withData.Count > 0 && chance.Chance(2, 3) ? withData : types)]),
+            chance
+        );
+    }
+
+    /// <summary>Damages a table or the manifest of the member's store, and says how. The member must not run.</summary>
+    public string DamageStore(Prng chance, bool removesFiles)
+    {
+        var stores = $"{DataDirectory}/member/snap";
+        var store = $"{stores}/{File.ReadLines($"{stores}/stores").First().Split(' ')[1]}";
+        var tables = Directory.GetFiles(store, "*.sst").Where(static path => UsedBytesOf(path) > 0).Order().ToList();
+        var manifest = $"{store}/{File.ReadAllText($"{store}/CURRENT").TrimEnd()}";
+        var path = tables.Count > 0 && chance.Chance(3, 4) ? chance.Pick(tables) : manifest;
+        if (!removesFiles || chance.Chance(1, 3))
+            return $"flipped bits in {FlipBitsIn(path, chance)}";
+        if (chance.Chance(1, 2))
+        {
+            File.Delete(path);
+            return $"removed {path}";
+        }
+
+        using var file = File.OpenHandle(path, FileMode.Open, FileAccess.ReadWrite);
+        RandomAccess.SetLength(file, chance.Below(UsedBytesOf(path)));
+        return $"cut {path}";
+    }
+
+    private static string FlipBitsIn(string path, Prng chance)
+    {
         var usedBytes = UsedBytesOf(path);
         var offsets = Enumerable.Range(0, 1 + chance.Below(4)).Select(_ => chance.Below(usedBytes)).Distinct().ToList();
         using var file = File.OpenHandle(path, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite);

@@ -10,6 +10,7 @@ internal sealed class FaultInjector(
     Network network,
     HistoryFile history,
     WitnessClient witness,
+    StoreDamages damages,
     RunOptions options
 )
 {
@@ -48,6 +49,10 @@ internal sealed class FaultInjector(
                 FaultKind.RollingRestart => RestartEachAsync(),
                 FaultKind.PowerCut => CutPowerAsync(chance.Chance(3, 4) ? cluster.Members : [victim]),
                 FaultKind.FlippedBits => FlipBitsAsync(victim, chance),
+                FaultKind.DamagedStore => damages.InjectAsync(
+                    chance.Chance(1, 3) ? OthersThan(victim) : [victim],
+                    chance
+                ),
                 _ => throw new ArgumentOutOfRangeException(nameof(kind)),
             }
         );

@@ -17,4 +17,5 @@ internal enum FaultKind
     RollingRestart,
     PowerCut,
     FlippedBits,
+    DamagedStore,
 }

@@ -153,6 +153,7 @@ internal sealed class RealCluster(RunOptions options) : IDisposable
             "--snapshot-count=300",
             "--snapshot-catchup-entries=100",
             "--watch-progress-notify-interval=1s",
+            .. options.Kinds.Contains(FaultKind.DamagedStore) ? [StoreDamages.ScrubFlag] : Array.Empty<string>(),
             .. options.ServerFlags,
         ];
         var server = new ServerProgram(machine, Path.Combine(options.Folder, $"{name}.log"), command);

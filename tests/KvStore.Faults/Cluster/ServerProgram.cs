@@ -7,6 +7,8 @@ internal sealed class ServerProgram(int machine, string log, IReadOnlyList<strin
 {
     private ChildProcess? _process;
 
+    public string LogPath => log;
+
     public int Starts { get; private set; }
 
     public bool HasEnded => _process is not { HasExited: false };

@@ -240,10 +240,10 @@ public sealed class KeptLogTests
         if (isDamaged)
             leader.Disk.FlipBit("data/member/wal/" + leader.Disk.List("data/member/wal")[5], 1000, 0);
         var options = new NodeOptions { DataDirectory = "data" };
-        var repair = new StoreRepair(new MemberId(9));
+        var repair = new StoreRepair(new MemberId(9), RepairCause.Damage, history: 0);
         repair.OnReceived(StoreCatalog.Open(leader.Disk, leader.Stores, options.StoreDirectory).Begin());
 
-        (repair.Finish(leader.Disk, leader.Stores, options) is null).Should().Be(isDamaged);
+        repair.TryInstall(leader.Disk, leader.Stores, options, out _).Should().Be(!isDamaged);
     }
 
     private TestMember Found(ulong? entries, ulong compactLogEvery = 5)

@@ -28,6 +28,21 @@ public sealed class ManySeedsTests
     }
 
     [Fact]
+    public void Seeds_WithDamagedStores_AreRepairedAndServeNothingWrong()
+    {
+        var report = DamageFaults.NewReport();
+        foreach (
+            var result in ParallelEnumerable.Range(1, 100).Select(static seed => NodeRun.RunWithDamage((ulong)seed))
+        )
+        {
+            (result.Failure is null).Should().BeTrue(result.ToString());
+            report.Add(result);
+        }
+
+        report.Shortfalls.Should().BeEmpty();
+    }
+
+    [Fact]
     public void Seeds_WithAnOverload_KeepTheRateAndBoundTheLatency()
     {
         // The last four seeds fail if the limit on writes in flight (the write window) shrinks too far on a slow disk.

@@ -45,6 +45,8 @@ internal sealed class StreamProbe(WatchFixture fixture, WatchStreamId id) : IWat
 
     public void GiveUp() => IsGivenUp = true;
 
+    public void Fail() => throw new InvalidOperationException("the history of these tests is always readable");
+
     public void Flush()
     {
         Flushes++;

@@ -382,5 +382,7 @@ public sealed class WatchLaneTests
         public WatchCredit AskForCredit() => default;
 
         public void GiveUp() { }
+
+        public void Fail() { }
     }
 }

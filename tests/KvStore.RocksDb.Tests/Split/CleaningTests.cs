@@ -295,11 +295,11 @@ public sealed class CleaningTests : IDisposable
         _results.Should().Equal(CleaningResult.Postponed, CleaningResult.Done);
     }
 
-    /// <summary>A file that was counted before its damage is next read by RocksDB's rewrite.</summary>
+    /// <summary>DAMAGE-2. A file that was counted before its damage is next read when it is rewritten.</summary>
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Cleaning_ThatMeetsDamage_FailsAndReportsTheDamage(bool wasCounted)
+    public void Cleaning_ThatMeetsDamage_ReportsIt_AndGoesOnWithOtherFiles(bool wasCounted)
     {
         StorageFailure? reported = null;
         using var store = RocksOrderedStore.Open(
@@ -322,6 +322,10 @@ public sealed class CleaningTests : IDisposable
 
         _results.Should().Equal(CleaningResult.Failed);
         reported.Should().Be(StorageFailure.Corrupt);
+        FlushFiles(store, 2);
+        Delete(store, static revision => revision >= 200);
+        store.Clean();
+        _results.Should().Equal(CleaningResult.Failed, CleaningResult.Done);
     }
 
     /// <summary>The emptier file is tried first, but it fits only after the smaller file has been rewritten.</summary>

@@ -39,7 +39,7 @@ public sealed class StoreSpaceTests : IDisposable
     }
 
     [Fact]
-    public async Task Cleaning_ThatMeetsDamage_IsLogged_AndEndsTheMember()
+    public async Task Cleaning_ThatMeetsDamage_IsLogged_AndTheMemberGoesOn()
     {
         using var member = ServerProcess.OneMember(Checkout.Server, Data);
         await FillAsync(member);
@@ -52,11 +52,9 @@ public sealed class StoreSpaceTests : IDisposable
 
         await DeleteAsync(member, values: 20);
 
-        await member.Process.WaitForExitAsync(Timeouts.Usual);
-        member.Process.ExitCode.Should().Be(1);
-        member
-            .Process.Errors.Should()
-            .ContainAll("failed to remove compacted values", "the storage failed", values.Name);
+        await member.UntilLoggedAsync("failed to remove compacted values");
+        member.Process.Errors.Should().MatchRegex($"the store is damaged.*{values.Name}");
+        await Kvctl.At(member.Endpoint).SucceedAsync("put", "key", "value");
     }
 
     /// <summary>

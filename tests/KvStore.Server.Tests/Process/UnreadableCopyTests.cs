@@ -74,16 +74,19 @@ public sealed class UnreadableCopyTests : IDisposable
     }
 
     [Fact]
-    public async Task Backup_ThatMeetsDamageInASharedFile_EndsTheMember()
+    public async Task Backup_ThatMeetsDamageInASharedFile_Fails_AndTheMemberKnowsOfItUntilItHasPassed()
     {
         using var cluster = await StartAsync(Copying.HardLinks, spared: "no store");
-        var member = cluster.Members[0].Process;
+        var member = cluster.Members[0];
 
         await SpoilAndBackUpAsync(cluster);
 
-        await member.WaitForExitAsync(Timeouts.Usual);
-        member.ExitCode.Should().Be(1);
-        member.Errors.Should().MatchRegex("the storage failed; the process is stopping.*/db-0/");
+        await member.UntilLoggedAsync("the store is damaged");
+        member.Process.Errors.Should().MatchRegex("the store is damaged.*/db-0/");
+        await cluster.Ctl().SucceedAsync("put", "key", "value");
+        File.Delete(Marker);
+        await member.UntilLoggedAsync("the whole store can be read again");
+        (await cluster.Ctl().SucceedAsync("endpoint", "status")).Should().NotContain("damaged");
     }
 
     private async Task<ProcessCluster> StartAsync(Copying copying, string spared)

@@ -1,4 +1,4 @@
-using System.Net.Sockets;
+using System.Net;
 using KvStore.Grpc.Client;
 using KvStore.Testing;
 
@@ -11,14 +11,17 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class UnreadableStoreTests
 {
-    private const string Reason = "the storage failed; the process is stopping";
+    private const string Reason = "the log cannot be applied to the damaged store";
 
     [Theory]
     [InlineData("stderr", "info")]
     [InlineData("stderr", "fatal")]
     [InlineData("FILE", "info")]
     [InlineData("FILE,stderr", "info")]
-    public async Task CheckOfReadiness_ReadsTheStore_AndAFailedReadEndsTheProcess(string outputs, string level)
+    public async Task FailedRead_EndsReadinessButNotLiveness_AndOnlyAnEntryThatNeedsItEndsTheProcess(
+        string outputs,
+        string level
+    )
     {
         using var folder = new TestFolder();
         using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"), "--unsafe-no-fsync");
@@ -47,13 +50,10 @@ public sealed class UnreadableStoreTests
         foreach (var table in Directory.GetFiles(folder.Combine("data"), "*.sst", SearchOption.AllDirectories))
             await File.WriteAllBytesAsync(table, []);
 
-        // /readyz reads the truncated store, which makes the process exit without answering. If the exit takes over a
-        // second, /readyz reports an unresponsive store instead. The request throws in both cases. HttpClient may
-        // retry on a connection that the ending process resets, and then throws the socket's error unwrapped.
-        await Awaiting(() => http.GetStringAsync(new Uri($"http://{member.Endpoint}/readyz")))
-            .Should()
-            .ThrowAsync<Exception>()
-            .Where(static failure => failure is HttpRequestException || failure is SocketException);
+        (await StatusOfAsync(http, again, "/readyz")).Should().Be(HttpStatusCode.ServiceUnavailable);
+        (await StatusOfAsync(http, again, "/livez")).Should().Be(HttpStatusCode.OK);
+        // A put that keeps the value must read it.
+        await Kvctl.At(again.Endpoint).RunAsync("put", "--ignore-value", "k10");
         await again.Process.WaitForExitAsync(Timeouts.Usual);
         again.Process.ExitCode.Should().Be(1);
         again
@@ -61,9 +61,15 @@ public sealed class UnreadableStoreTests
             .Should()
             .ContainSingle(line => line.Contains(Reason, StringComparison.Ordinal))
             .Which.Should()
-            .Contain(".sst");
+            .ContainAll(".sst", "kvctl member recover");
         if (outputs != "stderr")
             (await File.ReadAllTextAsync(log)).Should().Contain(Reason);
+    }
+
+    private static async Task<HttpStatusCode> StatusOfAsync(HttpClient http, ServerProcess member, string path)
+    {
+        using var answer = await http.GetAsync(new Uri($"http://{member.Endpoint}{path}"));
+        return answer.StatusCode;
     }
 
     /// <summary>

@@ -203,7 +203,7 @@ internal sealed class NodeClients(NodeRun run)
             if (member.Node.Status.IsReadReplica)
                 World.Sometimes("a read replica's linearizable read was judged");
             if (History.OnAnswer(request, view.Current))
-                Observe(view, key);
+                ReadUnlessDamaged(() => Observe(view, key));
         };
         GiveUpLater(request);
         if (asked.Node!.Status.AnswersAlone)
@@ -225,7 +225,20 @@ internal sealed class NodeClients(NodeRun run)
         if (World.Chance.Chance(1, 2))
             at = new Revision(World.Chance.Between(Math.Max(1, view.Compacted.Value), at.Value));
         World.Sometimes("a serializable read was judged");
-        run.Events.MustEqual(view, at, $"member {member.Id}");
+        ReadUnlessDamaged(() => run.Events.MustEqual(view, at, $"member {member.Id}"));
+    }
+
+    /// <summary>As in the server, damage fails only the call.</summary>
+    private void ReadUnlessDamaged(Action read)
+    {
+        try
+        {
+            read();
+        }
+        catch (Platform.StorageException)
+        {
+            World.Sometimes("a read met damage");
+        }
     }
 
     private LeaseId AnyLease() => new(Math.Max(1, _nextLease - World.Chance.Below(5)));

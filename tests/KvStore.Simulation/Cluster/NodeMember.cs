@@ -1,6 +1,7 @@
 using KvStore.Node;
 using KvStore.Platform;
 using KvStore.Primitives;
+using KvStore.Protocol.Identities;
 using KvStore.StateMachine;
 
 namespace KvStore.Simulation;
@@ -9,12 +10,17 @@ namespace KvStore.Simulation;
 internal sealed class NodeMember : IReplies<Reply>
 {
     private readonly NodeRun _run;
-    private readonly SimulatedStoreProvider _stores;
     private readonly BootstrapPlan _plan;
     private bool _isRotten;
     private bool _isDiskFull;
     private long _storeCallsLeft = long.MaxValue;
     private TimeSpan? _absence;
+    private KnownDamage _known = new();
+    private SimulatedRepairs? _repairs;
+
+    // What one server of a process hands to the next: a store to install, or that its own store is unusable.
+    private StoreRepair? _received;
+    private bool _isStoreless;
 
     public NodeMember(NodeRun run, BootstrapPlan plan)
     {
@@ -24,15 +30,37 @@ internal sealed class NodeMember : IReplies<Reply>
         Disk = new SimulatedDisk(run.World.Chance.Fork());
         Disk.CreateDirectory(run.Options.DataDirectory);
         Disk.SyncDirectory("/");
-        _stores = new SimulatedStoreProvider(
+        Stores = new SimulatedStoreProvider(
             run.World.Chance.Fork(),
-            new SimulatedStoreOptions { BeforeCall = BeforeStoreCall }
+            new SimulatedStoreOptions
+            {
+                BeforeCall = BeforeStoreCall,
+                ReadFailed = (directory, failed) => _known.OnReadFailed(directory, failed),
+            }
         );
     }
 
     public MemberId Id { get; }
 
     public SimulatedDisk Disk { get; }
+
+    public SimulatedStoreProvider Stores { get; }
+
+    /// <summary>The directory of the member's store, as its last node knew it.</summary>
+    public string? StorePath
+    {
+        get => Node?.StorePath ?? field;
+        private set;
+    }
+
+    public SimulatedDamage? Damage => StorePath is { } path ? Stores.DamageOf(path) : null;
+
+    /// <summary>The number of voters that the member's last node knew.</summary>
+    public int KnownVoters
+    {
+        get => Node?.Status.Members.Count(static member => !member.IsLearner) ?? field;
+        private set;
+    }
 
     public SimulatedProcess? Process { get; private set; }
 
@@ -54,7 +82,10 @@ internal sealed class NodeMember : IReplies<Reply>
     {
         if (IsRetired || Process is { IsAlive: true })
             return;
+        (StorePath, KnownVoters) = (StorePath, KnownVoters);
         Node = null;
+        _known = new KnownDamage();
+        _repairs = null;
         var process = new SimulatedProcess(_run.World, Id, OnEnded)
         {
             LaneDelay = lane => _run.LaneDelay(Id, lane),
@@ -62,24 +93,30 @@ internal sealed class NodeMember : IReplies<Reply>
         };
         Process = process;
         _run.World.Note($"member {Id} starts");
+        var (received, isStoreless) = (_received, _isStoreless);
+        (_received, _isStoreless) = (null, false);
         process.Run(() =>
         {
-            var node = KvNode.Start(
-                PlatformOf(process),
-                _run.Options with
-                {
-                    Priority = _run.Sites.PriorityOf(Id),
-                },
-                _plan
-            );
-            Node = node;
-            Shown = Revision.Zero;
-            using (var view = node.OpenView())
-                _run.Events.OnPublished(view);
-            _run.Network.Connect(process, new Inbox(node));
-            _run.Archive?.Start(Id, node);
-            TickLater(process, node);
+            if (received is not null)
+                Install(received);
+            if (isStoreless)
+                StartStoreless(process);
+            else
+                StartNode(process);
         });
+    }
+
+    /// <summary>
+    /// Restarts the member as its process would: to install a received store, or else to fetch one without a node.
+    /// </summary>
+    public void RestartWith(StoreRepair? received)
+    {
+        Process!.End();
+        Stores.Crash();
+        Disk.Kill();
+        _received = received;
+        _isStoreless = received is null;
+        _run.World.After(TimeSpan.Zero, Start);
     }
 
     /// <summary>
@@ -98,7 +135,7 @@ internal sealed class NodeMember : IReplies<Reply>
     {
         IsRetired = true;
         Process?.End();
-        _stores.Crash();
+        Stores.Crash();
         Disk.Kill();
     }
 
@@ -124,32 +161,106 @@ internal sealed class NodeMember : IReplies<Reply>
     {
         if (Node is not { } node)
             return;
+        Stores.HidesDamage = true;
         using var view = node.OpenView();
         _run.States.OnApplied(Id, index, view);
         _run.States.OnDigest(Id, node.Applied.Digest);
         _run.Events.OnPublished(view);
         _run.OnApplied(this, index);
         _run.Archive?.OnApplied(Id, node, index);
+        Stores.HidesDamage = false;
     }
 
-    private NodePlatform PlatformOf(SimulatedProcess process) =>
+    private void StartNode(SimulatedProcess process)
+    {
+        KvNode node;
+        try
+        {
+            var options = _run.Options with { Priority = _run.Sites.PriorityOf(Id) };
+            node = KvNode.Start(PlatformOf(process, hasStore: true), options, _plan);
+        }
+        catch (StorageException failed) when (failed.IsStoreDamage && _run.Damage is not null)
+        {
+            _run.Damage.CheckEnd(this, failed.Message);
+            RestartWith(received: null);
+            return;
+        }
+
+        Node = node;
+        Shown = Revision.Zero;
+        Stores.HidesDamage = true;
+        using (var view = node.OpenView())
+            _run.Events.OnPublished(view);
+        Stores.HidesDamage = false;
+        _run.Damage?.CheckStart(this, node);
+        _run.Network.Connect(process, new Inbox(node));
+        _run.Archive?.Start(Id, node);
+        TickLater(process, () => node.Tick(process.Now));
+        BeginRepairs(process, node);
+    }
+
+    /// <summary>These runs have no handshakes, so the identity file that one would have left is written here.</summary>
+    private void StartStoreless(SimulatedProcess process)
+    {
+        var identity = new Introduction
+        {
+            Member = Id.Value,
+            Directory = 1,
+            History = DamageFaults.History,
+            Others = { new Acquaintance() },
+        };
+        new IdentityFile(Disk, _run.Options).Write(identity);
+        var platform = PlatformOf(process, hasStore: false);
+        var node = StorelessNode.Start(platform, _run.Options);
+        foreach (var peer in _run.Active.Where(peer => peer != this))
+            platform.Network.SetPeer(peer.Id, []);
+        _run.Network.Connect(process, node);
+        TickLater(process, node.Tick);
+        BeginRepairs(process, node);
+        RefuseUnlessRepaired(process);
+    }
+
+    private void RefuseUnlessRepaired(SimulatedProcess process) => process.After(TimeSpan.FromSeconds(10), () =>
+        {
+            if (_repairs!.IsReceiving)
+                RefuseUnlessRepaired(process);
+            else
+                Kill();
+        });
+
+    private void BeginRepairs(SimulatedProcess process, IRepairTarget target)
+    {
+        _repairs = _run.Damage is null ? null : new SimulatedRepairs(_run, this, process, target);
+        _repairs?.Begin();
+    }
+
+    private void Install(StoreRepair received)
+    {
+        var isInstalled = received.TryInstall(Disk, Stores, _run.Options, out _);
+        _run.World.Sometimes(isInstalled ? "a fetched store was installed" : "a fetched store did not fit the log");
+        if (isInstalled)
+            StorePath = StoppedMember.TryFind(Disk, Stores, _run.Options);
+    }
+
+    private NodePlatform PlatformOf(SimulatedProcess process, bool hasStore) =>
         new()
         {
             Files = Disk,
-            Stores = _stores,
-            Network = _run.Network.LinkOf(process),
+            Stores = Stores,
+            Damage = _known,
+            Network = new Link(_run.Network.LinkOf(process), this),
             Lanes = new SimulatedLanes(process),
             Replies = this,
             Trace = new NodeTrace(this, _run),
-            Changes = _run.Archive?.Observe(process, Disk),
+            Changes = hasStore ? _run.Archive?.Observe(process, Disk) : null,
             Now = () => process.Now,
             Seed = _run.World.Chance.NextUInt64(),
         };
 
-    private void TickLater(SimulatedProcess process, KvNode node) => process.After(_run.Options.TickInterval, () =>
+    private void TickLater(SimulatedProcess process, Action tick) => process.After(_run.Options.TickInterval, () =>
         {
-            node.Tick(process.Now);
-            TickLater(process, node);
+            tick();
+            TickLater(process, tick);
         });
 
     private void BeforeStoreCall(StoreCall call)
@@ -161,9 +272,20 @@ internal sealed class NodeMember : IReplies<Reply>
     private void OnEnded(SimulatedProcess process, string why)
     {
         _run.OnEnded(Id, why);
+        if (
+            Node is not null
+            && _known.Cause is not null
+            && why.Contains(SimulatedDamage.Text, StringComparison.Ordinal)
+        )
+        {
+            _run.World.Sometimes("a member could not apply its log");
+            RestartWith(received: null);
+            return;
+        }
+
         if (!_isDiskFull || _run.IsHealed)
             Heal();
-        _stores.Crash();
+        Stores.Crash();
         if (_run.World.Chance.Below(100) < _run.Plan.PowerLossPercent)
         {
             _run.World.Sometimes("fault: power lost");
@@ -223,6 +345,28 @@ internal sealed class NodeMember : IReplies<Reply>
         _run.World.Sometimes("bit rot was refused");
         Disk.MendRot();
         _isRotten = false;
+    }
+
+    /// <summary>Takes the answers to a <see cref="ForeignDonor"/> there, and all other frames to the network.</summary>
+    private sealed class Link(IPeerNetwork network, NodeMember sender) : IPeerNetwork
+    {
+        public bool TrySend(MemberId to, PeerChannel channel, ReadOnlyMemory<byte> frame)
+        {
+            if (channel != PeerChannel.Snapshot || sender._repairs?.Stranger is not { } stranger || stranger.Id != to)
+                return network.TrySend(to, channel, frame);
+            stranger.Receive(frame);
+            return true;
+        }
+
+        public int FrameBytesMax(MemberId member) => network.FrameBytesMax(member);
+
+        public PeerFeatures FeaturesOf(MemberId member) => network.FeaturesOf(member);
+
+        public int PriorityOf(MemberId member) => network.PriorityOf(member);
+
+        public void SetPeer(MemberId member, IReadOnlyList<string> urls) => network.SetPeer(member, urls);
+
+        public void RemovePeer(MemberId member) => network.RemovePeer(member);
     }
 
     private sealed class Inbox(KvNode node) : IPeerInbox

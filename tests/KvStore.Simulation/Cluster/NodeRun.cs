@@ -45,7 +45,7 @@ public sealed class NodeRun
     private long _streams;
     private long _watched;
 
-    private NodeRun(ulong seed, TextWriter? lines, bool isOverloaded = false)
+    private NodeRun(ulong seed, TextWriter? lines, bool isOverloaded = false, bool hasDamage = false)
     {
         World = new SimulatedWorld(seed, lines);
         _sampling = new Prng(~seed);
@@ -53,6 +53,8 @@ public sealed class NodeRun
         Options = WithLittleMemory(DrawOptions(World.Chance)) with { TransferHold = Sites.TransferHold };
         Overload = isOverloaded ? new OverloadPhase(this, seed) : null;
         Options = isOverloaded ? OverloadPhase.Scale(Options) : Options;
+        Damage = hasDamage ? new DamageFaults(this) : null;
+        Options = hasDamage ? DamageFaults.WithScrub(Options, World.Chance) : Options;
         Sites = new Sites(this, seed);
         Faults = NodeFaults.Of(World.Chance);
         _operator = new MembershipFaults(this);
@@ -119,6 +121,9 @@ public sealed class NodeRun
     /// <summary>The scenario that floods the cluster with writes. Null in runs that inject faults instead.</summary>
     internal OverloadPhase? Overload { get; }
 
+    /// <summary>Null unless the run damages stores.</summary>
+    internal DamageFaults? Damage { get; }
+
     internal bool IsHealed { get; private set; }
 
     /// <summary>
@@ -134,6 +139,14 @@ public sealed class NodeRun
     {
         var run = new NodeRun(seed, lines);
         run.Archive = new ArchiveRun(run);
+        return Run(run, seed);
+    }
+
+    /// <summary>A third of these runs have an archive, whose queue must outlast the exchange of a store.</summary>
+    public static RunResult RunWithDamage(ulong seed, TextWriter? lines = null)
+    {
+        var run = new NodeRun(seed, lines, hasDamage: true);
+        run.Archive = run.World.Chance.Chance(1, 3) ? new ArchiveRun(run) : null;
         return Run(run, seed);
     }
 
@@ -176,6 +189,7 @@ public sealed class NodeRun
             "a process ended: " + (why.StartsWith("storage", StringComparison.Ordinal) ? "storage failed" : why)
         );
         World.Note($"member {member} ended: {why}");
+        Damage?.CheckEnd(_members[member], why);
         LearnVoters(_members[member]);
     }
 
@@ -283,6 +297,12 @@ public sealed class NodeRun
                     new NodeRequest.TransferLeadership(AnyMember().Id)
                 )
         );
+        if (Damage is not null)
+        {
+            Repeat(TimeSpan.FromMilliseconds(300), Damage.ProposeHistory);
+            Repeat(World.Between(TimeSpan.FromSeconds(2), TimeSpan.FromSeconds(12)), Damage.DamageOne);
+        }
+
         World.RunUntil(new Instant(_safetyPhase.Ticks));
     }
 
@@ -301,6 +321,8 @@ public sealed class NodeRun
             member.Process?.Resume();
         }
 
+        Damage?.Heal();
+        Must(() => Damage?.AreAllSound() ?? true, "DAMAGE-3: a member keeps its damaged store");
         Must(() => _active.TrueForAll(m => m.IsUp), "not every member starts again");
         var before = History.Answered;
         Must(() => History.Answered > before + 20, "the healed cluster does not answer");

@@ -200,6 +200,12 @@ internal sealed class WatchClient(NodeRun run, int number)
 
         public void GiveUp() { }
 
+        public void Fail()
+        {
+            _client.World.Sometimes("a watch stream met damage");
+            IsOver = true;
+        }
+
         private void Create(WatchChecker judge)
         {
             var watchId = _checkers.Count + 1L;

@@ -17,6 +17,9 @@ internal sealed class SimulatedScan : IStoreScan
 
     public Action? BeforeStep { get; init; }
 
+    /// <summary>Gets the key that a step has reached, or the scan's bound at its end. It may throw.</summary>
+    public Action<byte[]>? OnReached { get; init; }
+
     public ReadOnlySpan<byte> Key => Pair().Key;
 
     public ReadOnlySpan<byte> Value => Pair().Value;
@@ -26,7 +29,10 @@ internal sealed class SimulatedScan : IStoreScan
         ObjectDisposedException.ThrowIf(_disposed, this);
         BeforeStep?.Invoke();
         _pair = _path.Count == 0 ? null : SortedBytes.Pop(_path);
-        if (_pair is not null && (_toExclusive.Length == 0 || _pair.Key.AsSpan().SequenceCompareTo(_toExclusive) < 0))
+        var isInside =
+            _pair is not null && (_toExclusive.Length == 0 || _pair.Key.AsSpan().SequenceCompareTo(_toExclusive) < 0);
+        OnReached?.Invoke(isInside ? _pair!.Key : _toExclusive);
+        if (isInside)
             return true;
         _pair = null;
         _path.Clear();

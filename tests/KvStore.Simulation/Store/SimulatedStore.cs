@@ -11,11 +11,13 @@ public sealed class SimulatedStore : IOrderedStore
 {
     private readonly SimulatedStoreProvider _provider;
     private readonly SimulatedStoreFiles _files;
+    private readonly string _directory;
     private SortedBytes? _current;
     private bool _ended;
 
-    internal SimulatedStore(SimulatedStoreProvider provider, SimulatedStoreFiles files)
+    internal SimulatedStore(SimulatedStoreProvider provider, SimulatedStoreFiles files, string directory)
     {
+        _directory = directory;
         _provider = provider;
         _files = files;
         _current = files.Newest;
@@ -29,6 +31,7 @@ public sealed class SimulatedStore : IOrderedStore
     {
         var next = Current();
         _provider.Before(StoreCall.Write);
+        MustTakeWrites();
         for (var records = batch.Read(); records.MoveNext(); )
         {
             next =
@@ -43,6 +46,7 @@ public sealed class SimulatedStore : IOrderedStore
 
     public bool TryGet(ReadOnlySpan<byte> key, IBufferWriter<byte> destination)
     {
+        MustRead(key, key);
         if (SortedBytes.Find(Current(), key) is not { } value)
             return false;
         destination.Write(value);
@@ -61,6 +65,7 @@ public sealed class SimulatedStore : IOrderedStore
             if (key.SequenceCompareTo(previous) <= 0)
                 throw new ArgumentException("the keys are not in ascending order", nameof(keys));
             previous = key;
+            MustRead(key, key);
             if (SortedBytes.Find(picture, key) is not { } value || value.Length != places[i].Length)
                 return false;
             value.CopyTo(destination[places[i].Start..]);
@@ -69,13 +74,21 @@ public sealed class SimulatedStore : IOrderedStore
         return true;
     }
 
-    public IStoreScan Scan(ReadOnlySpan<byte> fromInclusive, ReadOnlySpan<byte> toExclusive) =>
-        new SimulatedScan(Current(), fromInclusive, toExclusive) { BeforeStep = BeforeScanStep };
+    public IStoreScan Scan(ReadOnlySpan<byte> fromInclusive, ReadOnlySpan<byte> toExclusive)
+    {
+        var first = fromInclusive.ToArray();
+        return new SimulatedScan(Current(), fromInclusive, toExclusive)
+        {
+            BeforeStep = BeforeScanStep,
+            OnReached = key => MustRead(first, key),
+        };
+    }
 
     public void Flush()
     {
         _ = Current();
         _provider.Before(StoreCall.Flush);
+        MustTakeWrites();
         _files.MakeDurable();
         _provider.Before(StoreCall.FlushReturning);
     }
@@ -84,7 +97,7 @@ public sealed class SimulatedStore : IOrderedStore
     {
         var picture = Current();
         _provider.Before(StoreCall.Checkpoint);
-        _provider.AddCheckpoint(directory, picture);
+        _provider.AddCheckpoint(directory, picture, _files.Damage);
     }
 
     /// <summary>
@@ -103,6 +116,18 @@ public sealed class SimulatedStore : IOrderedStore
     /// The process that had the store open is gone; code that still holds this object must not reach the files.
     /// </summary>
     internal void End() => _ended = true;
+
+    private void MustRead(ReadOnlySpan<byte> first, ReadOnlySpan<byte> last)
+    {
+        if (_files.Damage is { } damage && !_provider.HidesDamage && damage.IsWithin(first, last))
+            throw _provider.Fail(_directory);
+    }
+
+    private void MustTakeWrites()
+    {
+        if (_files.Damage is { Kind: DamageKind.FailedMerge })
+            throw _provider.Fail(_directory);
+    }
 
     private SortedBytes? Current()
     {

@@ -15,6 +15,8 @@ internal sealed class SimulatedStoreFiles
 
     public SortedBytes? Newest => _unflushed.Count == 0 ? _durable : _unflushed[^1];
 
+    public SimulatedDamage? Damage { get; set; }
+
     /// <summary>The store that has this directory open, or null.</summary>
     public SimulatedStore? OpenedBy { get; set; }
 

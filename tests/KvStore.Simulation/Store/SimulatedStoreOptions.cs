@@ -16,6 +16,9 @@ public sealed record SimulatedStoreOptions
     /// </summary>
     public Action<StoreCall>? BeforeCall { get; set; }
 
+    /// <summary>Hears the directory of a store whose damage has failed a call, as the real provider's does.</summary>
+    public Action<string, Platform.StorageException>? ReadFailed { get; set; }
+
     /// <summary>Called before each step of a scan, in the stores that are opened while this is set.</summary>
     public Action? BeforeScanStep { get; set; }
 }

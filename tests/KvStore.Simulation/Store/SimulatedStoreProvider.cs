@@ -21,13 +21,18 @@ public sealed class SimulatedStoreProvider : IOrderedStoreProvider
 
     public SimulatedStoreOptions Options { get; }
 
+    /// <summary>While this is true, damage fails no read. So checkers can read what a member has stored.</summary>
+    public bool HidesDamage { get; set; }
+
     public IOrderedStore Open(string directory)
     {
         Before(StoreCall.Open);
         if (!_directories.TryGetValue(directory, out var files))
             _directories[directory] = files = new SimulatedStoreFiles(null);
         RefuseIfOpen(directory, files);
-        var store = new SimulatedStore(this, files) { BeforeScanStep = Options.BeforeScanStep };
+        if (files.Damage is { Kind: DamageKind.Manifest })
+            throw Fail(directory);
+        var store = new SimulatedStore(this, files, directory) { BeforeScanStep = Options.BeforeScanStep };
         files.OpenedBy = store;
         return store;
     }
@@ -66,11 +71,48 @@ public sealed class SimulatedStoreProvider : IOrderedStoreProvider
         return copy;
     }
 
+    public long BytesOf(string directory) => SortedBytes.BytesOf(_directories.GetValueOrDefault(directory)?.Newest);
+
+    public bool Has(string directory) => _directories.ContainsKey(directory);
+
+    public SimulatedDamage? DamageOf(string directory) => _directories.GetValueOrDefault(directory)?.Damage;
+
+    public void Damage(string directory, SimulatedDamage damage) => _directories[directory].Damage = damage;
+
+    /// <summary>Damages the block of any key, most often a value's. False if the store is empty or damaged.</summary>
+    public bool TryDamage(string directory, DamageKind kind, Prng chance)
+    {
+        if (_directories.GetValueOrDefault(directory) is not { Damage: null } files)
+            return false;
+        var keys = new List<byte[]>();
+        var onlyValues = chance.Chance(2, 3);
+        using var scan = new SimulatedScan(files.Newest, onlyValues ? "R"u8 : [], onlyValues ? "S"u8 : []);
+        while (scan.MoveNext())
+            keys.Add(scan.Key.ToArray());
+        if (keys.Count > 0)
+            files.Damage = new SimulatedDamage(kind, keys[chance.Below(keys.Count)]);
+        return keys.Count > 0;
+    }
+
+    /// <summary>Ends all damage, as if sound copies of the files were put back.</summary>
+    public void Mend()
+    {
+        foreach (var files in _directories.Values)
+            files.Damage = null;
+    }
+
+    internal StorageException Fail(string directory)
+    {
+        var failure = SimulatedDamage.Failure(directory);
+        Options.ReadFailed?.Invoke(directory, failure);
+        return failure;
+    }
+
     internal void Before(StoreCall call) => Options.BeforeCall?.Invoke(call);
 
-    internal void AddCheckpoint(string directory, SortedBytes? picture)
+    internal void AddCheckpoint(string directory, SortedBytes? picture, SimulatedDamage? damage = null)
     {
-        if (!_directories.TryAdd(directory, new SimulatedStoreFiles(picture)))
+        if (!_directories.TryAdd(directory, new SimulatedStoreFiles(picture) { Damage = damage }))
             throw new StorageException(
                 StorageFailure.Io,
                 $"{directory}: a checkpoint goes into a directory that does not exist yet"

@@ -349,6 +349,9 @@ internal sealed record ServerOptions(Settings Settings)
     public static readonly ServerFlag<string> StoreLayoutFlag = _limits.Text("store-layout", "keep", "Layout of the store's files: split, unified or keep. The split layout writes less to disk; every release reads the unified one. A store with the other layout is converted at the start, which needs room for a copy. With keep, an existing store keeps its layout, and a new one is split.");
     public required RocksDb.StoreLayout? StoreLayout { get; init; }
 
+    public static readonly ServerFlag<TimeSpan> ScrubIntervalFlag = _limits.Duration("scrub-interval", "24h0m0s", "How often the member reads its whole store from the disk, to find damage. 0: only after a read has failed.");
+    public required TimeSpan? ScrubInterval { get; init; }
+
     public static readonly ServerFlag<long> MemoryBytesFlag = _limits.Int("memory-bytes", "0", "Memory budget in bytes, at least 64 MiB. It cannot raise the limit of a container. 0: use what the container or the machine has.");
     public required MemoryBudget Memory { get; init; }
     // csharpier-ignore-end

@@ -142,6 +142,7 @@ internal static class ServerOptionsReader
                     ? "warn"
                     : ReadChoice(settings, LogLevelFlag, "debug", "info", "warn", "error", "dpanic", "panic", "fatal"),
             LogsForPeople = ReadChoice(settings, LogFormatFlag, "json", "console") == "console",
+            ScrubInterval = ReadScrubInterval(settings),
             StoreLayout = ReadChoice(settings, StoreLayoutFlag, "keep", "split", "unified") switch
             {
                 "split" => RocksDb.StoreLayout.Split,
@@ -489,6 +490,14 @@ internal static class ServerOptionsReader
         var streams = settings.Get(MaxConcurrentStreamsFlag);
         return streams is 0 or >= uint.MaxValue ? null : (int)Math.Min(streams, int.MaxValue);
     }
+
+    private static TimeSpan? ReadScrubInterval(Settings settings) =>
+        settings.Get(ScrubIntervalFlag) switch
+        {
+            { Ticks: < 0 } => throw settings.Invalid(ScrubIntervalFlag, "it is negative"),
+            { Ticks: 0 } => null,
+            var interval => interval,
+        };
 
     /// <summary>As in etcd, both interval and timeout get their defaults if either is zero or negative.</summary>
     private static (TimeSpan Interval, TimeSpan Timeout) ReadKeepAlive(Settings settings)

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Runtime.ExceptionServices;
 using KvStore.Api;
 using KvStore.Node;
 using KvStore.Platform;
@@ -44,6 +45,9 @@ internal sealed class KvServer : IAsyncDisposable
     /// </summary>
     public Task<StoreRepair> Repair => _repair.Task;
 
+    /// <inheritdoc cref="LaneFailures.Breakdown"/>
+    public Task<StorageException> Breakdown => _parts.LaneFailures.Breakdown;
+
     private ServerOptions Options => _parts.Options;
 
     private ILogger Logger => _parts.Logger;
@@ -59,7 +63,7 @@ internal sealed class KvServer : IAsyncDisposable
         var server = new KvServer(new ServerParts(options, logger), ending);
         try
         {
-            await server.StartAsync(wasRepaired, stop);
+            await server.StartUnlessBrokenAsync(wasRepaired, stop);
             return server;
         }
         catch
@@ -67,6 +71,32 @@ internal sealed class KvServer : IAsyncDisposable
             await server.DisposeAsync();
             throw;
         }
+    }
+
+    /// <summary>
+    /// Replaces the store of a member that cannot run with it. Call this when no other server of this process runs.
+    /// </summary>
+    /// <exception cref="StorageException">No peer has sent a store.</exception>
+    public static async Task RepairAsync(
+        ServerOptions options,
+        ILogger logger,
+        StorageException damage,
+        CancellationToken stop
+    )
+    {
+        var parts = new ServerParts(options, logger);
+        var server = new KvServer(parts, new TaskCompletionSource<int>());
+        StoreRepair repair;
+        await using (server)
+        {
+            if (!StorelessNode.MayHaveDonor(parts.Files, NodeSetup.DirectoriesInUse(parts)))
+                ExceptionDispatchInfo.Throw(damage);
+            server.BindPorts();
+            DataDirectories.Pin(parts);
+            repair = await new StorelessRepair(parts, damage).RunAsync(stop);
+        }
+
+        server.ReplaceStore(repair);
     }
 
     public static (string Flag, IReadOnlyList<ServerUrl> Urls)[] ListenersOf(ServerOptions options) =>
@@ -123,6 +153,22 @@ internal sealed class KvServer : IAsyncDisposable
     /// <inheritdoc cref="NodeSetup.ReplaceStore"/>
     public void ReplaceStore(StoreRepair repair) => NodeSetup.ReplaceStore(_parts, repair);
 
+    /// <summary>A start waits for the log's entries, which a lane that has failed never applies.</summary>
+    private async Task StartUnlessBrokenAsync(bool wasRepaired, CancellationToken stop)
+    {
+        using var ended = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        var starting = StartAsync(wasRepaired, ended.Token);
+        if (await Task.WhenAny(starting, Breakdown) == starting)
+        {
+            await starting;
+            return;
+        }
+
+        await ended.CancelAsync();
+        await starting.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        throw await Breakdown;
+    }
+
     private async Task StartAsync(bool wasRepaired, CancellationToken stop)
     {
         PrepareHost();
@@ -138,6 +184,7 @@ internal sealed class KvServer : IAsyncDisposable
         await Bootstrap.CheckOwnerAsync(_parts, node, stop);
         var member = BuildAround(node, lateNetwork);
         var verification = new TakeoverVerification(_parts, member);
+        StoreFetch.AnswerPeers(node, member.Peers.Network);
         await member.Peers.StartAsync();
         _parts.WarmUp.Start(_parts.Jobs, () => _parts.Pins.Resolve(node.StorePath), _stopping.Token);
 
@@ -159,9 +206,25 @@ internal sealed class KvServer : IAsyncDisposable
         _parts.Jobs.Start("memory-trim", trimmer.RunAsync, _stopping.Token);
         var clients = new ClientStartup(_parts, member, _clientListeners, wasConverted: _takeover is not null);
         _clientStartup = clients.RunAsync(_ending, _stopping.Token);
+        var repairs = new DamageRepair(_parts, member);
+        StartRepairJob("store-repair", async stopping => await repairs.RunAsync(stopping));
         if (verification.IsDue)
-            _ = verification.RunAsync(_clientStartup, wasRepaired, _repair.SetResult, _stopping.Token);
+            StartRepairJob("takeover-comparison", stopping =>
+                verification.RunAsync(_clientStartup, wasRepaired, stopping)
+            );
     }
+
+    /// <summary>Runs a job that may end with a fetched store, which <see cref="Repair"/> then hands on.</summary>
+    private void StartRepairJob(string name, Func<CancellationToken, Task<StoreRepair?>> job) =>
+        _parts.Jobs.Start(
+            name,
+            async stopping =>
+            {
+                if (await job(stopping) is { } repair)
+                    _repair.TrySetResult(repair);
+            },
+            _stopping.Token
+        );
 
     /// <summary>Acquires the locks, ports, directories, certificates and output files.</summary>
     private void PrepareHost()
@@ -178,8 +241,7 @@ internal sealed class KvServer : IAsyncDisposable
                 $"--memory-mlock: cannot lock the memory: {refusal}; raise the limit of locked memory (ulimit -l, or LimitMEMLOCK in systemd)"
             );
         _takeover = Takeover.Begin(Options, _parts.Files, Logger);
-        foreach (var (flag, urls) in ListenersOf(Options))
-            _parts.Sockets.Bind(flag, urls);
+        BindPorts();
         _tracing = Tracing.Start(Options.Tracing);
         DataDirectories.Prepare(_parts, "data-dir", Options.DataDirectory);
         SelfSignedCertificates.Prepare(Options, Logger, TimeProvider.System);
@@ -193,6 +255,12 @@ internal sealed class KvServer : IAsyncDisposable
         metrics.Audit = _audit;
         _archive = MemberArchive.Of(Options, _parts.Files, Logger);
         metrics.Archive = _archive;
+    }
+
+    private void BindPorts()
+    {
+        foreach (var (flag, urls) in ListenersOf(Options))
+            _parts.Sockets.Bind(flag, urls);
     }
 
     private async Task<KvNode> StartNodeAsync(IPeerNetwork network, CancellationToken stop)
@@ -216,7 +284,6 @@ internal sealed class KvServer : IAsyncDisposable
             Audit = _audit?.Trail,
             ArchiveFeed = _archive?.Feed,
             Takeover = _takeover,
-            OnReadFailed = OnReadFailed,
         };
         _node = await NodeSetup.StartAsync(_parts, dependencies, stop);
         RunRecord.OfProcess.NoteOpened();
@@ -234,25 +301,6 @@ internal sealed class KvServer : IAsyncDisposable
         _parts.Jobs.Start("etcd-file-release", takeover.ReleaseRemovedFilesAsync, _stopping.Token);
     }
 
-    /// <summary>
-    /// Ends the process after a failed read of the member's own store, except during the start (which fails anyway) or
-    /// for a lack of file descriptors (only this read fails).
-    /// </summary>
-    private void OnReadFailed(string directory, StorageException failed)
-    {
-        if (_node is null || failed.Failure == StorageFailure.TooManyFiles)
-            return;
-        if (_node.IsOwnStore(directory))
-        {
-            MemberProcess.Crash(Logger, "read", failed);
-        }
-        else
-        {
-            Logger.Warn("failed to read a copy of the store", ("path", directory), ("error", failed.Message));
-            _node.CheckStore();
-        }
-    }
-
     /// <summary>Connects the node to the archive, peer transport and services. Nothing listens yet.</summary>
     private RunningMember BuildAround(KvNode node, LatePeerNetwork lateNetwork)
     {
@@ -267,8 +315,10 @@ internal sealed class KvServer : IAsyncDisposable
         _parts.Metrics.Network = network;
         _parts.Metrics.Peers.Rivals = gate.Rivals;
         lateNetwork.Attach(network);
+        _parts.Repairs.Load();
         var api = _parts.Api with
         {
+            RecentRepairs = () => _parts.Repairs.Count,
             Audit = _audit?.Trail,
             ArchiveStatus = _archive is null ? null : _archive.Status,
             SavedPeakBytes = PeakSizeFile.Read(_parts, node),

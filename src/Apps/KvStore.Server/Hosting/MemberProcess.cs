@@ -182,14 +182,26 @@ internal static class MemberProcess
         KvServer? server = null;
         try
         {
-            server = await KvServer.StartAsync(options, logger, ending, wasRepaired: false, stop.Asked);
-            if (await Task.WhenAny(ending.Task, server.Repair) == server.Repair)
+            // Each further round follows the replacement of the store.
+            for (var hasMajorityStore = false; !ending.Task.IsCompleted; )
             {
-                var differing = server;
-                server = null;
-                await differing.DisposeAsync();
-                differing.ReplaceStore(await differing.Repair);
-                server = await KvServer.StartAsync(options, logger, ending, wasRepaired: true, stop.Asked);
+                try
+                {
+                    server = await KvServer.StartAsync(options, logger, ending, hasMajorityStore, stop.Asked);
+                    await Task.WhenAny(ending.Task, server.Repair, server.Breakdown);
+                    if (ending.Task.IsCompleted)
+                        break;
+                    var stopped = server;
+                    server = null;
+                    await stopped.DisposeAsync();
+                    var repair = stopped.Repair.IsCompleted ? await stopped.Repair : throw await stopped.Breakdown;
+                    stopped.ReplaceStore(repair);
+                    hasMajorityStore |= repair.Cause == Node.RepairCause.Takeover;
+                }
+                catch (StorageException damage) when (damage.IsStoreDamage)
+                {
+                    await KvServer.RepairAsync(options, logger, damage, stop.Asked);
+                }
             }
 
             return await ending.Task;

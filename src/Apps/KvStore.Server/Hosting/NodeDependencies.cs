@@ -16,6 +16,4 @@ internal sealed record NodeDependencies
 
     /// <summary>Null unless this start converted etcd's data directory.</summary>
     public required Takeover? Takeover { get; init; }
-
-    public required Action<string, StorageException> OnReadFailed { get; init; }
 }

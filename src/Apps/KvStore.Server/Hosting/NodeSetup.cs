@@ -42,8 +42,9 @@ internal static class NodeSetup
                 }
             )
             {
-                ReadFailed = given.OnReadFailed,
+                ReadFailed = parts.Damage.OnReadFailed,
             },
+            Damage = parts.Damage,
             Network = given.Network,
             Lanes = parts.Lanes,
             Replies = parts.Calls,
@@ -96,7 +97,22 @@ internal static class NodeSetup
     public static void ReplaceStore(ServerParts parts, StoreRepair repair)
     {
         var stores = new RocksOrderedStoreProvider(new RocksStoreOptions { Pins = parts.Pins });
-        if (repair.Finish(parts.Files, stores, DirectoriesInUse(parts)) is { } old)
+        if (repair.Cause == RepairCause.Damage)
+        {
+            parts.Repairs.Add();
+            TakeoverFiles.MarkCopied(parts.Files, AsGiven(parts.Options));
+        }
+
+        var donor = ("from", repair.Donor.ToString());
+        if (!repair.TryInstall(parts.Files, stores, DirectoriesInUse(parts), out var old))
+            parts.Logger.Fail(null, "cannot use the store of a peer", donor, ("reason", repair.Problem));
+        else if (repair.Cause == RepairCause.Damage)
+            parts.Logger.Warn(
+                "replaced the damaged store with that of a peer; check the disk",
+                donor,
+                ("old-store", old)
+            );
+        else
             parts.Logger.Warn(
                 "replaced this member's store with that of a majority; delete the old one when you no longer need it",
                 ("old-store", old)
@@ -152,7 +168,7 @@ internal static class NodeSetup
         return !isSpent;
     }
 
-    private static NodeOptions DirectoriesInUse(ServerParts parts) =>
+    public static NodeOptions DirectoriesInUse(ServerParts parts) =>
         TakeoverFiles.InUse(parts.Files, AsGiven(parts.Options));
 
     /// <summary>Logs a defragmentation with etcd's messages.</summary>
@@ -175,7 +191,7 @@ internal static class NodeSetup
             );
     }
 
-    private static NodeOptions Options(ServerParts parts)
+    public static NodeOptions Options(ServerParts parts)
     {
         var options = parts.Options;
         var node = options.Memory.Limit(DirectoriesInUse(parts), parts.Memory.Entries);
@@ -198,6 +214,7 @@ internal static class NodeSetup
                 ProgressInterval = options.WatchProgressInterval,
                 FragmentBytes = options.RequestBytesMax + ReceiveSlackBytes,
             },
+            ScrubInterval = options.ScrubInterval,
             StrictReconfigCheck = options.StrictReconfigurationCheck,
             Applier = node.Applier with
             {

@@ -1,4 +1,5 @@
 using KvStore.Api;
+using KvStore.Node;
 using KvStore.Platform.Linux;
 using KvStore.Primitives;
 using KvStore.RocksDb;
@@ -19,7 +20,12 @@ internal sealed class ServerParts
         Probes = new StartProbes(options, Sockets, Descriptors, logger);
         var refusals = ServiceLog.Refusals(logger, TimeProvider.System);
         Memory = new MemberMemory(options.Memory, refusals, logger);
-        Lanes = new ThreadLaneFactory((lane, exception) => MemberProcess.Crash(logger, lane, exception));
+        LaneFailures = new LaneFailures(
+            Damage,
+            () => StorelessNode.MayHaveDonor(Files, NodeSetup.DirectoriesInUse(this)),
+            logger
+        );
+        Lanes = new ThreadLaneFactory(LaneFailures.OnFailed);
         Api = options.Memory.Limit(ApiOptionsOf(options, refusals, logger), Memory.Entries);
         Calls = new PendingCalls(Api);
         var slow = new SlowRequests(
@@ -56,6 +62,14 @@ internal sealed class ServerParts
     public MetricsExposition Metrics { get; }
 
     public MemberMemory Memory { get; }
+
+    public KnownDamage Damage { get; } = new();
+
+    /// <summary>Use this only after a takeover has decided which directories the member has.</summary>
+    public RepairRecord Repairs =>
+        field ??= new RepairRecord(Files, NodeSetup.DirectoriesInUse(this), TimeProvider.System.GetUtcNow);
+
+    public LaneFailures LaneFailures { get; }
 
     public ThreadLaneFactory Lanes { get; }
 

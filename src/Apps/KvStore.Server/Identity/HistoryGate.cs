@@ -314,9 +314,9 @@ internal sealed class HistoryGate : IPeerGate
         return Encode(own);
     }
 
-    private static string Encode(Introduction introduction) => Convert.ToBase64String(introduction.ToByteArray());
+    public static string Encode(Introduction introduction) => Convert.ToBase64String(introduction.ToByteArray());
 
-    private static bool TryDecode(MemberId from, string? text, out Introduction? peer)
+    public static bool TryDecode(MemberId from, string? text, out Introduction? peer)
     {
         try
         {

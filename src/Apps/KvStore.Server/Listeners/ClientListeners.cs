@@ -81,6 +81,7 @@ internal sealed class ClientListeners : IAsyncDisposable
                 services.Record(call, status, ended);
                 metrics.Slow.OnFinished(call, status, took);
             },
+            StatusOfException = StoreFailures.StatusOf,
             OnUnhandledException = (call, exception) =>
                 logger.Fail(exception, "a call failed unexpectedly", ("method", call.Method.Path)),
         };

@@ -1,3 +1,4 @@
+using KvStore.Api;
 using KvStore.Grpc.Server;
 using KvStore.Node;
 using KvStore.PeerTransport;
@@ -51,15 +52,27 @@ internal sealed class PeerEndpoint : IAsyncDisposable
     public async Task StartAsync()
     {
         Network.RefuseStreamsOf(IsDismissed);
-        var table = new GrpcServiceTable();
-        Network.Register(table);
-        var middleware = Network.MiddlewareOptions(
-            new GrpcMiddlewareOptions { Stopping = _stopping, OnUnhandledException = LogUnhandled }
-        );
-        _listener = await ListenAsync(_parts, pipeline =>
-            pipeline.UseGrpc(table, middleware).Run(http => Network.ReceiveAsync(http, _stopping))
-        );
+        _listener = await ListenAsync(_parts, Network, _stopping);
         Network.Start(_node);
+    }
+
+    /// <summary>Listens for the calls and streams of a transport.</summary>
+    public static Task<WebApplication> ListenAsync(ServerParts parts, PeerNetwork network, CancellationToken stopping)
+    {
+        var table = new GrpcServiceTable();
+        network.Register(table);
+        var middleware = network.MiddlewareOptions(
+            new GrpcMiddlewareOptions
+            {
+                Stopping = stopping,
+                StatusOfException = StoreFailures.StatusOf,
+                OnUnhandledException = (call, exception) =>
+                    parts.Logger.Fail(exception, "a call failed unexpectedly", ("method", call.Method.Path)),
+            }
+        );
+        return ListenAsync(parts, pipeline =>
+            pipeline.UseGrpc(table, middleware).Run(http => network.ReceiveAsync(http, stopping))
+        );
     }
 
     /// <summary>Listens for a process that does not take part yet.</summary>
@@ -129,7 +142,4 @@ internal sealed class PeerEndpoint : IAsyncDisposable
         var status = _node.Status;
         return member != status.Leader && status.RemovedMembers.Contains(member);
     }
-
-    private void LogUnhandled(GrpcCall call, Exception exception) =>
-        _parts.Logger.Fail(exception, "a call failed unexpectedly", ("method", call.Method.Path));
 }

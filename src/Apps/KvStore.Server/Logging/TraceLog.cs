@@ -90,6 +90,24 @@ internal sealed class TraceLog(ILogger logger) : ITraceSink
             case TraceKind.StoreLeftBehind:
                 logger.Warn("failed to remove an unused store", ("error", traceEvent.Detail));
                 break;
+            case TraceKind.StoreDamaged:
+                logger.Fail(null, "the store is damaged", ("error", traceEvent.Detail));
+                break;
+            case TraceKind.StoreCopyUnreadable:
+                logger.Warn("failed to read a copy of the store", ("error", traceEvent.Detail));
+                break;
+            case TraceKind.StoreScrubbed when b == 0:
+                logger.Info("scrubbed the store, and found no damage", ("took", TimeSpan.FromTicks((long)a)));
+                break;
+            case TraceKind.StoreScrubbed:
+                logger.Warn("the whole store can be read again; check its disk for the earlier failure");
+                break;
+            case TraceKind.DamagedStoreRemoved:
+                logger.Warn(
+                    "removed the kept damaged store, because the disk needs its room",
+                    ("path", traceEvent.Detail)
+                );
+                break;
             case TraceKind.StoreFlushed:
                 logger.Info("flushed the store", ("consistent-index", a));
                 break;

@@ -28,6 +28,7 @@ internal sealed class TraceMetrics(ITraceSink next, TimeProvider time) : ITraceS
     private long _versionsRemoved;
     private long _lastCompaction;
     private long _leasesExpired;
+    private long _scrubs;
     private long _snapshotsToInstall;
 
     /// <summary>Called with the time and the bytes of each applied command.</summary>
@@ -72,6 +73,9 @@ internal sealed class TraceMetrics(ITraceSink next, TimeProvider time) : ITraceS
                 Interlocked.Add(ref _versionsRemoved, (long)traceEvent.B);
                 Interlocked.Exchange(ref _lastCompaction, time.GetUtcNow().ToUnixTimeSeconds());
                 break;
+            case TraceKind.StoreScrubbed:
+                Interlocked.Increment(ref _scrubs);
+                break;
             case TraceKind.LeaseExpired:
                 Interlocked.Increment(ref _leasesExpired);
                 break;
@@ -102,6 +106,7 @@ internal sealed class TraceMetrics(ITraceSink next, TimeProvider time) : ITraceS
         text.Only("etcd_debugging_mvcc_db_compaction_keys_total", Interlocked.Read(ref _versionsRemoved));
         text.Only("etcd_debugging_mvcc_db_compaction_last", Interlocked.Read(ref _lastCompaction));
         text.Only("etcd_debugging_server_lease_expired_total", Interlocked.Read(ref _leasesExpired));
+        text.Only("kvstore_store_scrubs_total", Interlocked.Read(ref _scrubs));
         text.Only("etcd_server_snapshot_apply_in_progress_total", Interlocked.Read(ref _snapshotsToInstall));
         _applied.WriteTo(text);
         _compactions.WriteTo(text);

@@ -1,5 +1,4 @@
 using KvStore.Api;
-using KvStore.Grpc;
 using KvStore.Node;
 using KvStore.PeerTransport;
 using KvStore.Primitives;
@@ -16,10 +15,14 @@ namespace KvStore.Server;
 /// Each member judges only itself. If a majority has another state, it fetches the store of one of those members. If
 /// that does not help, or members differ and no majority agrees, it raises the CORRUPT alarm.
 /// </remarks>
-internal sealed class TakeoverComparison(KvNode node, MemberComparison comparison, PeerNetwork network, ILogger logger)
+internal sealed class TakeoverComparison(
+    KvNode node,
+    HistoryGate gate,
+    MemberComparison comparison,
+    PeerNetwork network,
+    ILogger logger
+)
 {
-    private const string SendMethod = "send-store";
-
     /// <summary>
     /// How many comparisons may find a difference before the CORRUPT alarm is raised. Retries help if a missing voter
     /// arrives and completes a majority, or a store transfer failed.
@@ -37,27 +40,11 @@ internal sealed class TakeoverComparison(KvNode node, MemberComparison compariso
     /// </summary>
     private static readonly TimeSpan _followerDelay = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>How long a peer may take to begin sending its store.</summary>
-    private static readonly TimeSpan _sendStartTimeout = TimeSpan.FromSeconds(30);
-
-    private static readonly TimeSpan _repairPoll = TimeSpan.FromMilliseconds(100);
-
     /// <summary>
     /// True while an alarm says that members differ and no majority agrees. Earlier releases raised it for differing
     /// password hashes.
     /// </summary>
     private bool HasNoMajorityAlarm => node.Applied.IsNamedCorrupt(MemberId.None);
-
-    /// <summary>
-    /// Lets peers request this member's store. Call it on every member, even one that has finished comparing or joined
-    /// later.
-    /// </summary>
-    public void AnswerPeers() => network.Handle(SendMethod, (from, _, _) =>
-        {
-            // If the node's inbox is full, the request is dropped, and the peer retries after a timeout.
-            node.TryAsk(RequestId.None, new NodeRequest.SendStore(from, node.Status.Term));
-            return ValueTask.FromResult(ReadOnlyMemory<byte>.Empty);
-        });
 
     /// <param name="wasRepaired">
     /// True if this process has replaced the store already. A second time would not help.
@@ -129,30 +116,8 @@ internal sealed class TakeoverComparison(KvNode node, MemberComparison compariso
             "this member differs from a majority; fetching the store of another member",
             ("from", source.ToString())
         );
-        var repair = new StoreRepair(source);
-        if (!node.TryAsk(RequestId.None, new NodeRequest.ExpectStore(repair)))
-            return null;
-        try
-        {
-            await network.CallAsync(source, SendMethod, default, _sendStartTimeout, stopping);
-        }
-        catch (GrpcException)
-        {
-            // Keep waiting: the request may have arrived despite the error.
-        }
-
-        using var poll = new PeriodicTimer(_repairPoll);
-        var asked = TimeProvider.System.GetTimestamp();
-        // Receiving needs no timeout here, because a stalled transfer fails by itself.
-        while (
-            repair.Stage == RepairStage.Receiving
-            || (repair.Stage == RepairStage.Expected && TimeProvider.System.GetElapsedTime(asked) < _sendStartTimeout)
-        )
-            await poll.WaitForNextTickAsync(stopping);
-        if (repair.Stage == RepairStage.Received)
-            return repair;
-        node.TryAsk(RequestId.None, new NodeRequest.ExpectStore(null));
-        return null;
+        var repair = new StoreRepair(source, RepairCause.Takeover, gate.History);
+        return await StoreFetch.TryAsync(repair, node, network, stopping) ? repair : null;
     }
 
     private async Task<bool> RaiseAsync(MemberId corrupt, Difference difference)

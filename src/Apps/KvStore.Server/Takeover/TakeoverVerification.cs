@@ -14,8 +14,13 @@ internal sealed class TakeoverVerification
         _parts = parts;
         var services = member.Services;
         services.Comparison.Answers.IsCopy = () => TakeoverFiles.IsCopy(parts.Files, Directories);
-        _comparison = new TakeoverComparison(member.Node, services.Comparison, member.Peers.Network, parts.Logger);
-        _comparison.AnswerPeers();
+        _comparison = new TakeoverComparison(
+            member.Node,
+            member.Gate,
+            services.Comparison,
+            member.Peers.Network,
+            parts.Logger
+        );
         IsDue = TakeoverFiles.IsUncompared(parts.Files, Directories);
     }
 
@@ -33,28 +38,16 @@ internal sealed class TakeoverVerification
     /// </summary>
     /// <param name="ready">Completes when the member is ready. The comparison begins then.</param>
     /// <param name="wasRepaired">True if this process has replaced the member's store once already.</param>
-    /// <param name="onRepair">Gets a store that was fetched from another member to replace this member's.</param>
     /// <param name="stopping">Ends the comparison.</param>
-    public async Task RunAsync(Task ready, bool wasRepaired, Action<StoreRepair> onRepair, CancellationToken stopping)
+    /// <returns>A store that was fetched from another member to replace this member's, or null.</returns>
+    public async Task<StoreRepair?> RunAsync(Task ready, bool wasRepaired, CancellationToken stopping)
     {
-        try
-        {
-            await ready;
-            stopping.ThrowIfCancellationRequested();
-            var (isHealthy, repair) = await _comparison.RunAsync(wasRepaired, stopping);
-            if (isHealthy)
-                TakeoverFiles.MarkCompared(_parts.Files, Directories);
-            Takeover.RecommendFinish(_parts.Options, _parts.Logger);
-            if (repair is not null)
-                onRepair(repair);
-        }
-        catch (Exception failed)
-        {
-            if (!stopping.IsCancellationRequested)
-                _parts.Logger.Fail(
-                    failed,
-                    "the comparison after the takeover stopped after an error; restart the member to resume it"
-                );
-        }
+        await ready;
+        stopping.ThrowIfCancellationRequested();
+        var (isHealthy, repair) = await _comparison.RunAsync(wasRepaired, stopping);
+        if (isHealthy)
+            TakeoverFiles.MarkCompared(_parts.Files, Directories);
+        Takeover.RecommendFinish(_parts.Options, _parts.Logger);
+        return repair;
     }
 }

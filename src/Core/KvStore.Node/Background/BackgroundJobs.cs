@@ -6,5 +6,6 @@ internal sealed record BackgroundJobs(
     SnapshotReceiver Receiver,
     KvHashQueue Hashes,
     StoreCopies Copies,
-    StoreCheck Check
+    StoreScrub Scrub,
+    RepairIntake Repairs
 );

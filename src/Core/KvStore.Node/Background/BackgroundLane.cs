@@ -6,7 +6,7 @@ namespace KvStore.Node;
 
 /// <summary>
 /// The Background lane does slow work that may wait, in small steps. It flushes the store and reports the durable index
-/// (N-1), sends and receives snapshots, computes hashes of the key space, and closes replaced stores.
+/// (N-1), sends and receives snapshots, computes hashes of the key space, scrubs the store, and closes replaced stores.
 /// </summary>
 internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
 {
@@ -19,12 +19,15 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
     private readonly SnapshotReceiver _receiver;
     private readonly KvHashQueue _hashes;
     private readonly StoreCopies _copies;
-    private readonly StoreCheck _check;
+    private readonly StoreScrub _scrub;
+    private readonly RepairIntake _repairs;
+    private readonly KnownDamage _damage;
     private readonly List<(OpenStore Store, int TicksLeft)> _replaced = [];
     private OpenStore _store;
     private ILane<BackgroundMessage>? _self;
     private LogIndex _applied;
     private LogIndex _flushed;
+    private LogIndex _reported;
     private long _unflushedBytes;
     private Instant _now;
     private TimeSpan _busy;
@@ -51,16 +54,21 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
         _receiver = jobs.Receiver;
         _hashes = jobs.Hashes;
         _copies = jobs.Copies;
-        _check = jobs.Check;
+        _scrub = jobs.Scrub;
+        _repairs = jobs.Repairs;
+        _damage = platform.Damage;
     }
 
     public required WorkMeter Meter { get; init; }
+
+    /// <summary>The log's snapshot mark at the start of the member.</summary>
+    public required LogIndex LogMark { get; init; }
 
     /// <summary>Called before a received snapshot becomes the member's store.</summary>
     public Action? BeforeAdopt { get; init; }
 
     /// <summary>The lane has no work before this time, so earlier ticks need not wake it. Any thread.</summary>
-    public Instant IdleUntil => _check.IsRequested ? default : new(Volatile.Read(ref _idleUntil));
+    public Instant IdleUntil => _damage.NeedsCheck ? default : new(Volatile.Read(ref _idleUntil));
 
     /// <summary>
     /// The clock of snapshot transfers, which stands still while the lane handles messages. Without hard links, a copy
@@ -81,8 +89,7 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
         _now = handled;
         _sender.Advance(TransferTime);
         _hashes.Advance(_store.Mvcc);
-        _check.Advance(_store.Store);
-        if ((_hashes.HasWork || _check.IsRunning) && !_continues)
+        if (_hashes.HasWork && !_continues)
             _continues = _self!.TryPost(BackgroundMessage.Continue.Next);
         _to.Consensus.Flush();
         _to.Apply.Flush();
@@ -158,7 +165,7 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
                 );
                 break;
             case NodeRequest.ExpectStore expect:
-                _receiver.Repair = expect.Repair;
+                _repairs.Expect(expect.Repair, logStart: LogIndex.Max(LogMark, _reported), TransferTime);
                 break;
             case NodeRequest.CopyStore copy:
                 _copies.Make(id, copy.Copy, _store);
@@ -178,17 +185,19 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
             Flush();
         _sender.Tick(TransferTime, _store.Store);
         _receiver.Tick(TransferTime, _applied);
+        ReportFlush();
+        _scrub.OnTick(_store, _now);
         CloseReplaced();
     }
 
     /// <summary>The time of the next tick that will have work in this lane.</summary>
     private Instant NextTick()
     {
-        var hasJob = _sender.HasWork || _receiver.HasWork || _hashes.HasWork || _check.IsRunning;
+        var hasJob = _sender.HasWork || _receiver.HasWork || _hashes.HasWork || _flushed > _reported;
         var hasUnsentMessages = _to.Consensus.Waiting + _to.Apply.Waiting > 0;
         if (hasJob || _replaced.Count > 0 || hasUnsentMessages)
             return _now;
-        return _applied > _flushed ? _flushDue : new Instant(long.MaxValue);
+        return _applied > _flushed && _flushDue < _scrub.Due ? _flushDue : _scrub.Due;
     }
 
     private void OnApplied(BackgroundMessage.Applied applied)
@@ -218,7 +227,21 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
         _flushed = index;
         _unflushedBytes = 0;
         _trace.Emit(new TraceEvent(TraceKind.StoreFlushed, index.Value));
-        _to.Consensus.Post(ConsensusMessage.Of(new ConsensusEvent.StoreFlushed(index, _store.Store.Sizes.TotalBytes)));
+        ReportFlush();
+    }
+
+    /// <summary>
+    /// Lets the log be trimmed, but not during a repair: the donor's store needs the entries that are written while it
+    /// is on its way.
+    /// </summary>
+    private void ReportFlush()
+    {
+        if (_flushed <= _reported || _repairs.HoldsLog)
+            return;
+        _reported = _flushed;
+        var storeBytes = _store.Store.Sizes.TotalBytes;
+        _to.Consensus.Post(ConsensusMessage.Of(new ConsensusEvent.StoreFlushed(_flushed, storeBytes)));
+        _repairs.Room.RemoveDamagedUnlessRoomFor(storeBytes);
     }
 
     /// <summary>
@@ -232,6 +255,7 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
         _catalog.Adopt(adopt.Path, (adopt.Snapshot.Index, adopt.Snapshot.Term));
         _applied = adopt.Snapshot.Index;
         _flushed = adopt.Snapshot.Index;
+        _reported = adopt.Snapshot.Index;
         _unflushedBytes = 0;
         _to.Apply.Post(new ApplyMessage.InstallSnapshot(adopt.Snapshot, adopt.Path, store));
     }

@@ -51,9 +51,19 @@ internal sealed class KvHashQueue(NodeOptions options, IReplies<Reply> replies)
                 _running = Begin(next.Request, next.Hash, store);
         }
 
-        if (_running is null || !_running.Hash.Next(options.HashRevisionsMax, options.HashBytesMax))
+        if (_running is null)
             return;
-        Answer(_running);
+        try
+        {
+            if (!_running.Hash.Next(options.HashRevisionsMax, options.HashBytesMax))
+                return;
+            Answer(_running);
+        }
+        catch (StorageException)
+        {
+            replies.Complete(_running.Request, Reply.Refused(_running.Request, KvStoreErrors.StoreUnreadable));
+        }
+
         EndRunning();
     }
 

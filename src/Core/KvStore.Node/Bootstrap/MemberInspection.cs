@@ -188,7 +188,7 @@ public sealed class MemberInspection
     }
 
     /// <summary>Reads the entries up to the log's mark, which opening the log does not check.</summary>
-    private static void ReadKeptEntries(WriteAheadLog log, LogIndex from)
+    internal static void ReadKeptEntries(WriteAheadLog log, LogIndex from)
     {
         for (var entries = new List<LogEntry>(); from <= log.Mark; from += (ulong)entries.Count)
         {

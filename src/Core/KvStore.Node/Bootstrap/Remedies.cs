@@ -18,6 +18,10 @@ public static class Remedies
         "a loss of power does that under --unsafe-no-fsync. The store lists no other member. To continue with its keys, "
         + "run \"kvctl member recover\" with this member's --data-dir and any --wal-dir, and start again; or restore a backup";
 
+    /// <summary>The advice for a damaged store that no peer can replace.</summary>
+    public const string SaveReadableKeys =
+        "stop this member, and run \"kvctl member recover\", which saves every readable key, or restore a backup";
+
     /// <summary>The way out for a refused directory, and what it costs (FENCE-3).</summary>
     public const string AfterRefusal =
         $"{Rejoin}. Data that began empty or was restored can look newer than it is, "

@@ -15,8 +15,7 @@ internal sealed class StoreDamage(IOrderedStoreProvider stores, string path)
         {
             return work();
         }
-        catch (StorageException failed)
-            when (failed.Failure is StorageFailure.Corrupt or StorageFailure.Io or StorageFailure.NotFound)
+        catch (StorageException failed) when (failed.MayBeDamage)
         {
             throw Of(failed.Message, failed);
         }

@@ -10,13 +10,16 @@ public enum CatchUpProblem : byte
     NoAnswer = 2,
     MemberDiskFull = 3,
 
-    /// <summary>The leader cannot make or read a copy of its store, usually because its disk is full.</summary>
+    /// <summary>The leader cannot make a copy of its store, usually because its disk is full.</summary>
     LeaderDiskFull = 4,
     LeaderSuspected = 5,
     Damaged = 6,
     NoProgress = 7,
     TooSlow = 8,
     LogGone = 9,
+
+    /// <summary>Needs <see cref="Platform.PeerFeatures.DamageReports"/>.</summary>
+    LeaderDamaged = 10,
 }
 
 public static class CatchUpProblems
@@ -35,6 +38,7 @@ public static class CatchUpProblems
             CatchUpProblem.NoProgress => "no-progress",
             CatchUpProblem.TooSlow => "too-slow",
             CatchUpProblem.LogGone => "log-gone",
+            CatchUpProblem.LeaderDamaged => "leader-damaged",
             _ => throw new ArgumentOutOfRangeException(nameof(problem)),
         };
 
@@ -60,6 +64,8 @@ public static class CatchUpProblems
                 "clients write as fast as the member receives; give it a faster link or disk, or write less",
             CatchUpProblem.LogGone =>
                 "the leader could not keep the log after the last snapshot; free space on its disk, or raise --snapshot-catchup-entries",
+            CatchUpProblem.LeaderDamaged =>
+                "the leader cannot read its store; it repairs the store or hands over the leadership, and its log has the cause",
             _ => throw new ArgumentOutOfRangeException(nameof(problem)),
         };
 }

@@ -33,6 +33,8 @@ internal sealed class PeerSender(PeerCodec codec, IPeerNetwork network)
 
     public void Send(CatchUp report)
     {
+        if (report.Problem == CatchUpProblem.LeaderDamaged && !Knows(report.Member, PeerFeatures.DamageReports))
+            report = report with { Problem = CatchUpProblem.LeaderDiskFull };
         if (Knows(report.Member, PeerFeatures.CatchUpReports))
             _network.TrySend(report.Member, PeerChannel.Control, _codec.Encode(report));
     }

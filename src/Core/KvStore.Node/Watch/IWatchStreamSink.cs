@@ -39,6 +39,12 @@ public interface IWatchStreamSink
     /// must confirm the end with a CloseStream message.
     /// </summary>
     void GiveUp();
+
+    /// <summary>
+    /// As <see cref="Complete"/>, but the stream ends with an error, because its next events cannot be read from the
+    /// store. Its client can resume at another member.
+    /// </summary>
+    void Fail();
 }
 
 /// <summary>

@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using KvStore.Mvcc;
+using KvStore.Platform;
 using KvStore.Primitives;
 
 namespace KvStore.Node;
@@ -42,7 +43,17 @@ internal sealed class PreviousPairs
     public void Read(IWatchHistoryView view)
     {
         _pairs.Reserve(_bytes);
-        view.CopyPairs(CollectionsMarshal.AsSpan(_addresses), _pairs);
+        try
+        {
+            view.CopyPairs(CollectionsMarshal.AsSpan(_addresses), _pairs);
+        }
+        catch (StorageException)
+        {
+            // The next watcher must not take the incomplete batch for the pairs.
+            Clear();
+            throw;
+        }
+
         Check.That(_pairs.WrittenCount == _bytes, "a batch of previous pairs is read once and completely");
     }
 

@@ -1,4 +1,5 @@
 using KvStore.Mvcc;
+using KvStore.Platform;
 using KvStore.Primitives;
 
 namespace KvStore.Node;
@@ -79,12 +80,32 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, 
         Overwhelmed = null;
         compacted = past.View.Compacted;
         Select(compacted, overtaken);
-        if (_slice.Count > 0)
-            Advance(past, upTo);
+        try
+        {
+            if (_slice.Count > 0)
+                Advance(past, upTo);
+        }
+        catch (StorageException)
+        {
+            FailSlice();
+        }
+
         foreach (var stream in _visited)
             Wake(stream);
         _visited.Clear();
         _slice.Clear();
+    }
+
+    /// <summary>
+    /// Ends the stream of the watcher at which a failed read began. The other watchers of that read may not need the
+    /// unreadable event, so they go on.
+    /// </summary>
+    private void FailSlice()
+    {
+        _events.Clear();
+        delivery.End();
+        Overwhelmed = null;
+        _slice[0].Stream.Fail();
     }
 
     private void Insert(WatcherState watcher, Revision next)

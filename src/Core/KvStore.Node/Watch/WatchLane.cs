@@ -228,16 +228,26 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
             // Iterate backwards: a watcher that becomes unsynced is replaced by the last in the list, which has already
             // been handled.
             for (var i = range.Synced.Count - 1; i >= 0; i--)
-            {
-                var synced = range.Synced[i];
-                if (!_delivery.TryDeliver(range, synced, sequence, batch.After, reachesCurrent: true, out var unsent))
-                    _unsynced.Add(synced.Watcher, unsent);
-            }
+                DeliverLive(range, range.Synced[i], sequence, batch.After);
         }
 
         _delivery.End();
         TraceUnsynced(unsyncedBefore);
         return true;
+    }
+
+    private void DeliverLive(WatchedRange range, Recipient synced, EventSequence events, Revision current)
+    {
+        try
+        {
+            if (!_delivery.TryDeliver(range, synced, events, current, reachesCurrent: true, out var unsent))
+                _unsynced.Add(synced.Watcher, unsent);
+        }
+        catch (StorageException)
+        {
+            // The watcher wants a previous value that cannot be read.
+            synced.Stream.Fail();
+        }
     }
 
     /// <summary>

@@ -161,6 +161,16 @@ internal sealed class WatchStream(
 
     public void GiveUp() => sink.GiveUp();
 
+    /// <summary>Sends the frames so far, and ends the stream with an error. The next tick removes the stream.</summary>
+    public void Fail()
+    {
+        if (IsOver)
+            return;
+        IsOver = true;
+        sink.Flush();
+        sink.Fail();
+    }
+
     /// <summary>Marks the stream as ended; it may still be in a queue of the lane.</summary>
     public void Close()
     {

@@ -1,4 +1,5 @@
 using KvStore.Mvcc;
+using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol;
 
@@ -6,8 +7,8 @@ namespace KvStore.StateMachine;
 
 /// <summary>
 /// The response to the command that is being applied. It may be of any size, but a command in the log must not fail. So
-/// a response that exceeds its limit or the member's memory is dropped, and the command still takes effect. This
-/// is safe at any point, because writing a response changes no state. Apply thread only.
+/// a response that exceeds its limit or the member's memory, or cannot be read, is dropped, and the command still takes
+/// effect. This is safe at any point, because writing a response changes no state. Apply thread only.
 /// </summary>
 internal sealed class CommandResponse(MvccReader reader, ApplierOptions options)
 {
@@ -30,6 +31,7 @@ internal sealed class CommandResponse(MvccReader reader, ApplierOptions options)
 
     private RequestId _request;
     private bool _isWanted;
+    private bool _isUnreadable;
     private int? _bytesMax;
 
     // The size of the current batch's replies. The member's memory accounting sees them only after the commit.
@@ -52,6 +54,7 @@ internal sealed class CommandResponse(MvccReader reader, ApplierOptions options)
         _isWanted = options.IsAwaitedHere(request);
         _bytesMax = null;
         IsDropped = false;
+        _isUnreadable = false;
         Body.Clear();
     }
 
@@ -79,6 +82,10 @@ internal sealed class CommandResponse(MvccReader reader, ApplierOptions options)
         {
             Drop();
         }
+        catch (StorageException)
+        {
+            DropAsUnreadable();
+        }
     }
 
     public void WritePair(int field, in KeyVersion version)
@@ -93,7 +100,14 @@ internal sealed class CommandResponse(MvccReader reader, ApplierOptions options)
             return;
         Body.WriteTag(field, Wire.WireType.LengthDelimited);
         Body.WriteVarint((ulong)version.StoredBytes);
-        reader.CopyKeyValue(version, Body);
+        try
+        {
+            reader.CopyKeyValue(version, Body);
+        }
+        catch (StorageException)
+        {
+            DropAsUnreadable();
+        }
     }
 
     /// <summary>
@@ -103,6 +117,8 @@ internal sealed class CommandResponse(MvccReader reader, ApplierOptions options)
     {
         if (!IsDropped)
             return null;
+        if (_isUnreadable)
+            return applied.Changed ? KvStoreErrors.AppliedWithUnreadableResponse : KvStoreErrors.StoreUnreadable;
         return applied.Changed ? KvStoreErrors.AppliedWithoutResponse : EtcdErrors.ResponseTooLarge;
     }
 
@@ -130,6 +146,12 @@ internal sealed class CommandResponse(MvccReader reader, ApplierOptions options)
         {
             Drop();
         }
+    }
+
+    private void DropAsUnreadable()
+    {
+        _isUnreadable = true;
+        Drop();
     }
 
     private void Drop()

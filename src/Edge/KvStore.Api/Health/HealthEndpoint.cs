@@ -110,12 +110,16 @@ public sealed class HealthEndpoint
             : new HttpAnswer(503, PlainText, lines + "\n");
     }
 
-    /// <summary>A hung disk does not fail a /livez check, because a restarted process would not come back.</summary>
+    /// <summary>
+    /// A hung disk does not fail a /livez check, because a restarted process would not come back. Nor does a damaged
+    /// store, because a restart would only interrupt its repair.
+    /// </summary>
     private async ValueTask<string?> CheckLivenessAsync(string name)
     {
         if (name == Progress)
             return _node.Stall is { Kind: StallKind.Consensus } stall ? stall.Text : null;
-        return await CheckAsync(name).ConfigureAwait(false) is var failure and not StoreProbe.NoAnswer ? failure : null;
+        var failure = await CheckAsync(name).ConfigureAwait(false);
+        return failure == StoreProbe.NoAnswer || _node.Damage is not null ? null : failure;
     }
 
     private async ValueTask<string?> CheckAsync(string name) =>

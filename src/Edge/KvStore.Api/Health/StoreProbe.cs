@@ -36,15 +36,8 @@ internal sealed class StoreProbe
 
     private static Outcome Read(IKvNode node, byte[] from)
     {
-        try
-        {
-            using var view = node.OpenView();
-            return view.Current.Value > 0 ? ReadNext(view, from) : new Outcome(from, "no data");
-        }
-        catch (StorageException failed)
-        {
-            return new Outcome(from, failed.Message);
-        }
+        using var view = node.OpenView();
+        return view.Current.Value > 0 ? ReadNext(view, from) : new Outcome(from, "no data");
     }
 
     private static Outcome ReadNext(MvccView view, byte[] from)
@@ -65,12 +58,20 @@ internal sealed class StoreProbe
             next = [.. cursor.Key, 0];
         }
 
-        return new Outcome(
-            next,
-            last is not { } version || view.TryCopyKeyValue(version.Modified, new ByteWriter())
-                ? null
-                : "a stored pair is missing"
-        );
+        // The next probe goes on after an unreadable pair, so that one bad block does not keep the member unready.
+        return new Outcome(next, last is { } version ? FailureOf(view, version) : null);
+    }
+
+    private static string? FailureOf(MvccView view, KeyVersion version)
+    {
+        try
+        {
+            return view.TryCopyKeyValue(version.Modified, new ByteWriter()) ? null : "a stored pair is missing";
+        }
+        catch (StorageException failed)
+        {
+            return failed.Message;
+        }
     }
 
     private sealed record Outcome(byte[] Next, string? Failure);

@@ -151,6 +151,8 @@ internal sealed class KvReads(
                 : await BeginPiecesAsync(call, request, bytesMax).ConfigureAwait(false);
         }
 
+        if (node.Damage is not null && await RehearseAsync(call, request).ConfigureAwait(false) is { } failed)
+            return new Read(failed);
         var range = new LargeRange(pieces, Bodies, pieceBytes, piece =>
             ReadWithPermitAsync(call, () => view.Next(piece, pieceBytes))
         )
@@ -162,6 +164,25 @@ internal sealed class KvReads(
             Answer = range,
             Revision = pieces.HeaderRevision,
         };
+    }
+
+    /// <summary>
+    /// Reads a large range without sending it. A client gets no error text in the middle of a message, so a member that
+    /// knows of damage first makes sure that the range avoids it.
+    /// </summary>
+    private async ValueTask<EtcdError?> RehearseAsync(GrpcCall call, ReadOnlyMemory<byte> request)
+    {
+        using var view = node.OpenView();
+        var error = RangePieces.Measure(view, request, out var pieces);
+        var piece = new ByteWriter();
+        while (error is null && pieces!.BytesLeft > 0)
+        {
+            piece.Clear();
+            error = await ReadWithPermitAsync(call, () => pieces.Next(view, piece, options.Memory.PieceBytes))
+                .ConfigureAwait(false);
+        }
+
+        return error;
     }
 
     /// <summary>

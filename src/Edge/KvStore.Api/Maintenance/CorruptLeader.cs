@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Api;
 
 /// <summary>
-/// Moves leadership away from a member that the CORRUPT alarm names. Such a leader sends no snapshots, so no member
-/// could join or catch up from far behind. Not thread-safe.
+/// Moves leadership away from a member that the CORRUPT alarm names, or whose store is damaged. Such a leader sends no
+/// snapshots, so no member could join or catch up from far behind. Not thread-safe.
 /// </summary>
 public sealed class CorruptLeader(IKvNode node, NodeCalls calls)
 {
@@ -16,7 +16,11 @@ public sealed class CorruptLeader(IKvNode node, NodeCalls calls)
     {
         var status = node.Status;
         var applied = node.Applied;
-        if (!status.IsLeader || !_transfer.IsCompleted || !applied.IsNamedCorrupt(status.Self))
+        if (!status.IsLeader || !_transfer.IsCompleted)
+            return;
+        // All members may be damaged, so a damaged leader stays until some member needs its snapshot.
+        var blocksMember = status.CatchUpReports.Any(static report => report.Problem == CatchUpProblem.LeaderDamaged);
+        if (!applied.IsNamedCorrupt(status.Self) && !(blocksMember && node.Damage is not null))
             return;
         var successor = status
             .Peers.Where(peer =>

@@ -74,6 +74,8 @@ internal sealed class MaintenanceService(
                     Remedy = suspension.Remedy,
                 }
                 : null,
+            StoreDamage = node.Damage ?? "",
+            RecentRepairs = (uint)options.RecentRepairs(),
             KeysBeyondMemory = quota.Keys.IsFull && !status.IsLearner,
             Alarms =
             {
@@ -95,6 +97,8 @@ internal sealed class MaintenanceService(
             yield return KvStoreErrors.StalledPrefix + conditions.Stall;
         if (conditions.Suspension is { } suspension)
             yield return $"{KvStoreErrors.SuspendedPrefix}{suspension.Why}: {suspension.Remedy}";
+        if (conditions.StoreDamage.Length > 0)
+            yield return KvStoreErrors.DamagedPrefix + conditions.StoreDamage;
         if (conditions.KeysBeyondMemory)
             yield return KvStoreErrors.KeysBeyondMemory;
         // The format of Go's AlarmMember: a member ID of 0 is left out, and the text ends with a space.

@@ -30,10 +30,11 @@ public sealed class MemberMetrics
         ServiceMeasures measures,
         ReportedSize size,
         LimitMetrics limits,
-        Func<long> renewals
+        Func<long> renewals,
+        ApiOptions options
     )
     {
-        _files = new StoreFileMetrics(node);
+        _files = new StoreFileMetrics(node, options);
         _node = node;
         _calls = calls;
         _queues = queues;

@@ -5,7 +5,7 @@ using KvStore.Platform;
 namespace KvStore.Api;
 
 /// <summary>The size of the store's files, and the work that the store has yet to do on them.</summary>
-internal sealed class StoreFileMetrics(IKvNode node)
+internal sealed class StoreFileMetrics(IKvNode node, ApiOptions options)
 {
     /// <summary>
     /// How long a scrape waits for RocksDB before it uses the last values. RocksDB needs a lock that a thread blocked
@@ -25,6 +25,8 @@ internal sealed class StoreFileMetrics(IKvNode node)
         var (sizes, backlog) = _read.Last!;
         text.Only("kvstore_store_files_size_in_bytes", sizes.TotalBytes);
         text.Only("kvstore_store_dead_bytes", sizes.DeadBytes);
+        text.Only("kvstore_store_damaged", node.Damage is null ? 0 : 1);
+        text.Only("kvstore_store_recent_repairs", options.RecentRepairs());
         text.Only("kvstore_store_layout", 1, PrometheusText.Label("layout", sizes.IsSplit ? "split" : "unified"));
         text.Family("kvstore_store_waiting_tables");
         text.Sample("kvstore_store_waiting_tables", "work=\"flush\"", backlog.TablesToFlush);

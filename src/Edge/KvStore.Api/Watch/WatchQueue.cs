@@ -19,6 +19,7 @@ internal sealed class WatchQueue : IWatchStreamSink, IValueTaskSource
     private bool _isWaitedFor;
     private bool _isComplete; // guarded by _lock
     private volatile bool _isClosed;
+    private volatile bool _hasFailed;
 
     public required Action EndCall { get; init; }
 
@@ -47,6 +48,9 @@ internal sealed class WatchQueue : IWatchStreamSink, IValueTaskSource
                 return _isComplete && _taken.Count + _flushed.Count == 0;
         }
     }
+
+    /// <summary>True if the stream must end with an error once it is drained.</summary>
+    public bool HasFailed => _hasFailed;
 
     public bool TryWrite(in WatchFrame frame)
     {
@@ -88,6 +92,12 @@ internal sealed class WatchQueue : IWatchStreamSink, IValueTaskSource
 
         if (wakes)
             _arrival.SetResult(true);
+    }
+
+    public void Fail()
+    {
+        _hasFailed = true;
+        Complete();
     }
 
     public WatchCredit AskForCredit()

@@ -56,7 +56,12 @@ internal sealed class WatchWriter(
             }
 
             if (sent.Credit.Frames == 0 && queue.IsDrained)
+            {
+                if (queue.HasFailed)
+                    throw KvStoreErrors.StoreUnreadable.ToException();
                 return;
+            }
+
             if (sent.Credit.Frames == 0)
                 continue;
             sent.Measure(measures, options.Time.GetElapsedTime(started));

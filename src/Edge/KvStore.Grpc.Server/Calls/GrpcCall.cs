@@ -224,6 +224,8 @@ public class GrpcCall : IHttpRequestLifetimeFeature
             return _middleware.Options.StoppingStatus;
         if (endedFromOutside)
             return new GrpcStatus(StatusCode.Canceled, GrpcTexts.Canceled);
+        if (_middleware.Options.StatusOfException?.Invoke(exception) is { } expected)
+            return expected;
 
         _middleware.Options.OnUnhandledException?.Invoke(this, exception);
         if (MayHaveEffect)

@@ -284,7 +284,7 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
             // and a few such loops would hold all pool threads, one of which must produce that piece.
             if (unflushed > 0)
                 await EndChunkAsync().ConfigureAwait(false);
-            var piece = await piecewise.NextAsync().ConfigureAwait(false);
+            var piece = await NextPieceAsync(piecewise).ConfigureAwait(false);
             unflushed = await WritePieceAsync(piece, unflushed: 0).ConfigureAwait(false);
         }
 
@@ -293,6 +293,25 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
         _overflow = null;
         _largeAnswer = null;
         return await FlushChunkAsync().ConfigureAwait(false);
+    }
+
+    /// <summary>
+    /// gRPC's clients report a status in the middle of a message as Internal, and do not retry. They read the HTTP/2
+    /// error REFUSED_STREAM as Unavailable ("gRPC over HTTP2"), which is true of a piecewise answer: it only reads.
+    /// </summary>
+    private async ValueTask<ReadOnlyMemory<byte>> NextPieceAsync(PiecewiseAnswer answer)
+    {
+        const int RefusedStream = 7;
+        try
+        {
+            return await answer.NextAsync().ConfigureAwait(false);
+        }
+        catch (Exception failed)
+            when (call.Middleware.Options.StatusOfException?.Invoke(failed) is { Code: StatusCode.Unavailable })
+        {
+            call.Http.Features.Get<IHttpResetFeature>()?.Reset(RefusedStream);
+            throw;
+        }
     }
 
     /// <summary>

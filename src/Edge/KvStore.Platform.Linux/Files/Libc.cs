@@ -25,6 +25,7 @@ internal static class Libc
 
     public const int AdviseRandom = 1;
     public const int AdviseWillNeed = 3;
+    public const int AdviseDontNeed = 4;
 
     public const int ErrorInterrupted = 4;
     public const int ErrorTryAgain = 11;

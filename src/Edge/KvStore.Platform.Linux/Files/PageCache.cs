@@ -41,6 +41,15 @@ public static class PageCache
         return 0;
     }
 
+    /// <summary>Drops a file's pages from the cache, except those that are not written yet.</summary>
+    public static void Evict(string path)
+    {
+        if (!OperatingSystem.IsLinux())
+            return;
+        using var file = File.OpenHandle(path, share: FileShare.ReadWrite | FileShare.Delete);
+        _ = Libc.FileAdvise(file, offset: 0, length: 0, Libc.AdviseDontNeed);
+    }
+
     /// <summary>
     /// Brings the first bytes of a file into the cache, in order. Unlike a read, this copies nothing, and does not mark
     /// the pages as used, which would add them to the working set of a container. Only for Linux.

@@ -133,6 +133,21 @@ internal sealed unsafe class DatabaseHandle : RocksHandle
     /// <summary>Ends a running <see cref="ColumnFamily.Merge"/> and prevents new ones.</summary>
     public void EndMerges() => RocksDbNative.rocksdb_disable_manual_compaction(this);
 
+    /// <summary>Keeps replaced files on disk until <see cref="ResumeDeletions"/>. RocksDB counts such pauses.</summary>
+    public void PauseDeletions()
+    {
+        nint error = 0;
+        RocksDbNative.rocksdb_disable_file_deletions(this, ref error);
+        ErrorString.ThrowIfSet(error);
+    }
+
+    public void ResumeDeletions()
+    {
+        nint error = 0;
+        RocksDbNative.rocksdb_enable_file_deletions(this, ref error);
+        ErrorString.ThrowIfSet(error);
+    }
+
     public void Checkpoint(string directory)
     {
         nint error = 0;

@@ -33,6 +33,16 @@ internal static class ErrorString
     /// <summary>True if a database that is opened for reading lacks a column family (db/db_impl).</summary>
     public static bool IsOfMissingFamily(StorageException failed) => Has(failed.Message, "Column family not found");
 
+    /// <summary>True for EINVAL, with which a file system refuses direct reads (open(2)).</summary>
+    public static bool IsOfInvalidArgument(StorageException failed) => Has(failed.Message, "Invalid argument");
+
+    /// <summary>
+    /// True if a write has failed because a merge could not read its input. RocksDB then refuses all writes with that
+    /// merge's error (db/error_handler.cc).
+    /// </summary>
+    public static bool IsOfUnreadableTable(StorageException failed) =>
+        failed.Failure == StorageFailure.Corrupt || (failed.MayBeDamage && Has(failed.Message, "While pread"));
+
     [DoesNotReturn]
     private static void Throw(nint error, StorageFailure notFoundMeans)
     {

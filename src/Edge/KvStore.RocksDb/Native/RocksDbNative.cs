@@ -145,6 +145,12 @@ internal static unsafe partial class RocksDbNative
     [LibraryImport(Library)]
     internal static partial void rocksdb_disable_manual_compaction(DatabaseHandle db);
 
+    [LibraryImport(Library)]
+    internal static partial void rocksdb_disable_file_deletions(DatabaseHandle db, ref nint errptr);
+
+    [LibraryImport(Library)]
+    internal static partial void rocksdb_enable_file_deletions(DatabaseHandle db, ref nint errptr);
+
     /* Iterator. By raw pointer: a row costs four calls, and IteratorHandle is the only caller. */
 
     [LibraryImport(Library)]
@@ -295,6 +301,9 @@ internal static unsafe partial class RocksDbNative
 
     [LibraryImport(Library)]
     internal static partial void rocksdb_options_set_max_open_files(OptionsHandle options, int value);
+
+    [LibraryImport(Library)]
+    internal static partial void rocksdb_options_set_use_direct_reads(OptionsHandle options, byte value);
 
     [LibraryImport(Library)]
     internal static partial void rocksdb_options_set_level_compaction_dynamic_level_bytes(

@@ -62,6 +62,33 @@ internal static class StoreDirectory
         return Path.GetFileName(manifest) ?? "CURRENT";
     }
 
+    /// <summary>Makes the next read of a store's manifest go to the disk.</summary>
+    public static void EvictManifest(string directory) =>
+        Translated(() =>
+        {
+            if (ManifestOf(directory) is { } manifest && File.Exists(manifest))
+                PageCache.Evict(manifest);
+        });
+
+    /// <summary>As <see cref="LayoutOf"/>, but null if the manifest is too damaged to tell.</summary>
+    public static StoreLayout? LayoutIfReadable(string directory)
+    {
+        try
+        {
+            var namesOrder = false;
+            Translated(() =>
+                namesOrder =
+                    ManifestOf(directory) is { } manifest
+                    && HeadOf(manifest).Contains("BytewiseComparator", StringComparison.Ordinal)
+            );
+            return namesOrder ? LayoutOf(directory) : null;
+        }
+        catch (StorageException failed) when (failed.MayBeDamage)
+        {
+            return null;
+        }
+    }
+
     /// <summary>The layout of the store in a directory, or null if there is none. Changes nothing.</summary>
     public static StoreLayout? LayoutOf(string directory)
     {

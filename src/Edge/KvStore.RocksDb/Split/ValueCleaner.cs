@@ -42,6 +42,7 @@ internal sealed class ValueCleaner(
         var room = new CleaningRoom(database.Values, directory, options);
         var tablesBytes = database.Tables.Property("rocksdb.live-sst-files-size\0"u8);
         var runs = RulesFor(files, room).Due(files, tablesBytes);
+        runs.RemoveAll(run => run.Any(_files.IsUnreadable));
         if (runs.Any(room.Fits))
         {
             families.FlushMarks();
@@ -51,8 +52,11 @@ internal sealed class ValueCleaner(
 
         if (runs.Count > 0)
             options.Cleaned?.Invoke(new StoreCleaning(CleaningResult.Postponed, NoRoom));
-        return files.Any(static file => file.IsUncounted);
+        return files.Any(_files.NeedsCounting);
     }
+
+    /// <summary>A file that could not be read is left alone until this call. Any thread.</summary>
+    public void RetryUnreadableFiles() => _files.ForgetUnreadable();
 
     /// <summary>Removes every value that was deleted before this call.</summary>
     public void CleanAll(CancellationToken closing)
@@ -111,6 +115,8 @@ internal sealed class ValueCleaner(
 
     private void Rewrite(ValueFile[] run, CancellationToken closing)
     {
+        foreach (var file in run)
+            _files.RequireReadable(file, closing);
         var highest = run.MaxBy(static file => file.Last)!;
         database.Values.Merge(run[0].Table.FirstKey, highest.Table.LastKey);
         closing.ThrowIfCancellationRequested();

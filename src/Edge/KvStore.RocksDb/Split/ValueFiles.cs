@@ -1,4 +1,6 @@
+using System.Collections.Concurrent;
 using System.Numerics;
+using KvStore.Platform;
 
 namespace KvStore.RocksDb;
 
@@ -11,6 +13,9 @@ internal sealed class ValueFiles(SplitFamilies families, ColumnFamily values)
 {
     /// <summary>The files after this revision were flushed since the last call of <see cref="Measure"/>.</summary>
     private UInt128 _lastRevision = LastRevisionOf(values.Files().Select(static table => new ValueFile(table)));
+
+    /// <summary>The names of the files that could not be read. Any thread may clear them.</summary>
+    private readonly ConcurrentDictionary<string, bool> _unreadable = [];
 
     private Dictionary<string, ValueFile> _measured = [];
     private DeletionMarks _measuredMarks = DeletionMarks.None;
@@ -27,17 +32,35 @@ internal sealed class ValueFiles(SplitFamilies families, ColumnFamily values)
         var flushedBytes = files.Where(file => file.Last > _lastRevision).Sum(static file => file.Bytes);
         _lastRevision = LastRevisionOf(files);
         var readBytes = 0L;
-        foreach (var file in files.Where(static file => file.IsUncounted).OrderByDescending(static file => file.Marks))
+        foreach (var file in files.Where(NeedsCounting).OrderByDescending(static file => file.Marks))
         {
             if (readBytes - flushedBytes >= oldBytesMax)
                 break;
             readBytes += file.Bytes;
-            using var scan = families.ScanStoredValues(file.First, file.Last);
-            _measured[file.Table.Name] = Count(file with { Sizes = ValueSizes.Read(scan, closing) }, _measuredMarks);
+            Read(file, scan =>
+                _measured[file.Table.Name] = Count(file with { Sizes = ValueSizes.Read(scan, closing) }, _measuredMarks)
+            );
         }
 
         return InOrder();
     }
+
+    public bool NeedsCounting(ValueFile file) => file.IsUncounted && !IsUnreadable(file);
+
+    public bool IsUnreadable(ValueFile file) => _unreadable.ContainsKey(file.Table.Name);
+
+    /// <summary>Any thread.</summary>
+    public void ForgetUnreadable() => _unreadable.Clear();
+
+    /// <summary>
+    /// Call this before a file is rewritten. RocksDB refuses all writes once a merge has met damage, whereas this read
+    /// only throws (DAMAGE-2).
+    /// </summary>
+    public void RequireReadable(ValueFile file, CancellationToken closing) => Read(file, scan =>
+        {
+            while (scan.MoveNext())
+                closing.ThrowIfCancellationRequested();
+        });
 
     /// <summary>Like <see cref="Measure"/>, but reads no file.</summary>
     public ValueFile[] List()
@@ -50,6 +73,20 @@ internal sealed class ValueFiles(SplitFamilies families, ColumnFamily values)
 
     private static UInt128 LastRevisionOf(IEnumerable<ValueFile> files) =>
         files.Select(static file => file.Last).DefaultIfEmpty().Max();
+
+    private void Read(ValueFile file, Action<RocksScan> read)
+    {
+        try
+        {
+            using var scan = families.ScanStoredValues(file.First, file.Last);
+            read(scan);
+        }
+        catch (StorageException failed) when (failed.MayBeDamage)
+        {
+            _unreadable[file.Table.Name] = true;
+            throw;
+        }
+    }
 
     private ValueFile[] InOrder() => [.. _measured.Values.OrderBy(static file => file.First)];
 

@@ -29,6 +29,8 @@ internal sealed record Ailment(string Name)
     public static readonly Ailment MemberBehind = new(nameof(MemberBehind));
     public static readonly Ailment PeerUrlUnreachable = new(nameof(PeerUrlUnreachable));
     public static readonly Ailment PeersDisconnected = new(nameof(PeersDisconnected));
+    public static readonly Ailment StoreDamaged = new(nameof(StoreDamaged));
+    public static readonly Ailment DiskDamagesStores = new(nameof(DiskDamagesStores));
     public static readonly Ailment DiskLow = new(nameof(DiskLow));
     public static readonly Ailment SpaceLow = new(nameof(SpaceLow));
     public static readonly Ailment KeyMemoryLow = new(nameof(KeyMemoryLow));
@@ -76,6 +78,8 @@ internal sealed record Ailment(string Name)
         MemberRestarts,
         PeerUrlUnreachable,
         PeersDisconnected,
+        StoreDamaged,
+        DiskDamagesStores,
         DiskLow,
         SpaceLow,
         KeyMemoryLow,

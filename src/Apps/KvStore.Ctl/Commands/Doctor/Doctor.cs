@@ -24,6 +24,7 @@ internal static class Doctor
             .. PeerUrlChecks.Of(cluster),
             .. HealthChecks.Of(cluster),
             .. RestartChecks.Of(cluster),
+            .. DamageChecks.Of(cluster),
             .. DiskChecks.Of(cluster),
             .. SpaceChecks.Of(cluster),
             .. SpeedChecks.Of(cluster),

@@ -74,6 +74,9 @@ internal sealed record MemberReading(EndpointName Name)
 
     public string? WhyNoHash { get; init; }
 
+    /// <summary>Whether the hash has failed because the member cannot read its store.</summary>
+    public bool HashMetDamage { get; init; }
+
     public SeenHandshake? Tls { get; init; }
 
     /// <summary>The reading of the same server process, one interval before.</summary>

@@ -190,6 +190,9 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
         Reading = Reading with
         {
             Hash = hash,
+            HashMetDamage =
+                Reading.HashMetDamage
+                || (failure as GrpcException)?.Status.Message == KvStoreErrors.StoreUnreadable.Text,
             WhyNoHash =
                 hash is not null ? null
                 : IsAboutUsers(failure) ? "it needs the role root"

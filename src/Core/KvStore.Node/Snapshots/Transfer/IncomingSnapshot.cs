@@ -40,6 +40,9 @@ internal sealed class IncomingSnapshot(MemberId from, SnapshotPart.Manifest mani
 
     public IOrderedStore Store { get; } = store;
 
+    /// <summary>The repair that has asked for this snapshot, or null if the snapshot is for raft.</summary>
+    public StoreRepair? Repair { get; init; }
+
     public ulong Next { get; private set; }
 
     /// <summary>The size of the written records.</summary>

@@ -6,11 +6,12 @@ namespace KvStore.Node;
 
 /// <summary>
 /// Receives one snapshot at a time into a store of its own. When the snapshot is complete, checked and durable, it is
-/// offered to raft. Nothing of it is used before that (D11).
+/// offered to raft, or handed to the repair that has asked for it. Nothing of it is used before that (D11).
 /// </summary>
 internal sealed class SnapshotReceiver(
     NodeOptions options,
     SnapshotRoom room,
+    RepairIntake repairs,
     StoreCatalog catalog,
     PeerSender sender,
     Outbox<ConsensusMessage> consensus,
@@ -21,22 +22,21 @@ internal sealed class SnapshotReceiver(
     private IncomingSnapshot? _incoming;
     private (MemberId From, ulong Id) _complete;
 
-    public bool HasWork => _incoming is not null || room.IsBackingOff;
+    public bool HasWork => _incoming is not null || room.IsBackingOff || repairs.HasWork;
 
-    /// <summary>
-    /// While this is set, a snapshot from the repair's source is accepted even if it is older than this member's store,
-    /// and is not offered to raft.
-    /// </summary>
-    public StoreRepair? Repair { get; set; }
-
-    public void OnPart(MemberId from, SnapshotPart part, MvccStore present, LogIndex applied, Instant now)
+    /// <param name="from">The sender.</param>
+    /// <param name="part">The part that has arrived.</param>
+    /// <param name="present">The member's store. If it is null, only a store for a repair is accepted.</param>
+    /// <param name="applied">The last entry in the member's store.</param>
+    /// <param name="now">The time on the clock of transfers.</param>
+    public void OnPart(MemberId from, SnapshotPart part, MvccStore? present, LogIndex applied, Instant now)
     {
         try
         {
             switch (part)
             {
                 case SnapshotPart.Manifest manifest:
-                    OnManifest(from, manifest, applied, now);
+                    OnManifest(from, manifest, hasStore: present is not null, applied, now);
                     break;
                 case SnapshotPart.Chunk chunk:
                     OnChunk(from, chunk, present, now);
@@ -66,12 +66,15 @@ internal sealed class SnapshotReceiver(
     public void Tick(Instant now, LogIndex applied)
     {
         room.Tick(now, applied);
+        repairs.Tick(now);
+        if (_incoming is { Repair: not null } && repairs.Room.IsUsedUp)
+            Abandon("not enough disk space");
         if (_incoming is not { } incoming || !IsStalled(incoming, now))
             return;
         // Abandon a stalled snapshot before the resume timeout if it is for a repair, which can ask another member, or
         // if the log of another leader has made it needless.
         if (
-            RepairFrom(incoming.From) is not null
+            incoming.Repair is not null
             || incoming.Snapshot.Index <= applied
             || now >= incoming.LastProgress + options.SnapshotResumeTimeout
         )
@@ -100,9 +103,10 @@ internal sealed class SnapshotReceiver(
             store.Dispose();
     }
 
-    private void OnManifest(MemberId from, SnapshotPart.Manifest manifest, LogIndex applied, Instant now)
+    private void OnManifest(MemberId from, SnapshotPart.Manifest manifest, bool hasStore, LogIndex applied, Instant now)
     {
-        if (_complete == (from, manifest.Id) || (manifest.Snapshot.Index <= applied && RepairFrom(from) is null))
+        var repair = repairs.ExpectedFrom(from);
+        if (_complete == (from, manifest.Id) || (manifest.Snapshot.Index <= applied && repair is null))
         {
             sender.Send(from, new SnapshotPart.Complete(manifest.Id));
             return;
@@ -114,8 +118,10 @@ internal sealed class SnapshotReceiver(
             return;
         }
 
-        if (_incoming is not null && !_incoming.IsSupersededBy(from, manifest) && !IsStalled(_incoming, now))
+        var isBusy = _incoming is not null && !_incoming.IsSupersededBy(from, manifest) && !IsStalled(_incoming, now);
+        if (isBusy || (repair is null && !hasStore))
         {
+            repair?.GiveUp(RepairIntake.Busy);
             sender.Send(from, new SnapshotPart.Refused(manifest.Id));
             return;
         }
@@ -128,13 +134,19 @@ internal sealed class SnapshotReceiver(
         }
 
         var (path, store) = catalog.BeginStore();
-        _incoming = new IncomingSnapshot(from, manifest, path, store) { LastProgress = now };
-        RepairFrom(from)?.Stage = RepairStage.Receiving;
+        _incoming = new IncomingSnapshot(from, manifest, path, store) { LastProgress = now, Repair = repair };
         trace.Emit(new TraceEvent(TraceKind.SnapshotReceiveStarted, from.Value, manifest.Snapshot.Index.Value));
-        sender.Send(from, new SnapshotPart.Received(manifest.Id, 0));
+        if (repair is null || repairs.TryBegin(repair, manifest.Snapshot.Index))
+        {
+            sender.Send(from, new SnapshotPart.Received(manifest.Id, 0));
+            return;
+        }
+
+        Abandon(repair.Problem);
+        sender.Send(from, new SnapshotPart.Refused(manifest.Id));
     }
 
-    private void OnChunk(MemberId from, SnapshotPart.Chunk chunk, MvccStore present, Instant now)
+    private void OnChunk(MemberId from, SnapshotPart.Chunk chunk, MvccStore? present, Instant now)
     {
         if (_complete == (from, chunk.Id))
         {
@@ -169,13 +181,15 @@ internal sealed class SnapshotReceiver(
         sender.Send(from, new SnapshotPart.Received(chunk.Id, incoming.Next));
     }
 
-    private void Finish(IncomingSnapshot incoming, MvccStore present)
+    private void Finish(IncomingSnapshot incoming, MvccStore? present)
     {
-        using var view = present.OpenView();
-        var repair = RepairFrom(incoming.From);
-        if (!incoming.TryFinish(repair is null ? view.Current : Revision.Zero))
+        var repair = incoming.Repair;
+        // A repair may take an older store, because the log has the later entries.
+        using var view = repair is null ? present!.OpenView() : null;
+        var isComplete = incoming.TryFinish(view?.Current ?? Revision.Zero);
+        if (!isComplete || repair?.IsOfOtherHistory(incoming.Store) == true)
         {
-            Abandon("the data does not match the manifest");
+            Abandon(isComplete ? "the store belongs to another history" : "the data does not match the manifest");
             Refuse(incoming.From, incoming.Id, CatchUpProblem.Damaged);
             return;
         }
@@ -222,11 +236,6 @@ internal sealed class SnapshotReceiver(
                 : new SnapshotPart.Refused(id)
         );
 
-    private StoreRepair? RepairFrom(MemberId member) =>
-        Repair is { Stage: RepairStage.Expected or RepairStage.Receiving } repair && repair.Source == member
-            ? repair
-            : null;
-
     private void Abandon(string reason)
     {
         if (_incoming is not { } incoming)
@@ -235,7 +244,7 @@ internal sealed class SnapshotReceiver(
         incoming.Dispose();
         incoming.Store.Dispose();
         catalog.Discard(incoming.Path);
-        RepairFrom(incoming.From)?.Stage = RepairStage.Failed;
+        incoming.Repair?.Fail(reason);
         trace.Emit(
             new TraceEvent(
                 TraceKind.SnapshotReceiveFinished,

@@ -17,6 +17,7 @@ internal sealed class SnapshotSender(
     NodeOptions options,
     MemberId self,
     StoreCatalog catalog,
+    KnownDamage damage,
     PeerSender sender,
     Outbox<ConsensusMessage> consensus,
     ITraceSink trace,
@@ -84,7 +85,7 @@ internal sealed class SnapshotSender(
             catch (StorageException unreadable)
             {
                 Discard(outgoing);
-                Report(outgoing.To, outgoing.Snapshot.Index, CatchUpProblem.LeaderDiskFull, now, unreadable.Message);
+                Report(outgoing.To, outgoing.Snapshot.Index, ProblemOfRead(unreadable), now, unreadable.Message);
                 continue;
             }
 
@@ -122,11 +123,9 @@ internal sealed class SnapshotSender(
         while (NextDue(now) is { To: var to } request)
         {
             _waiting.Remove(request);
-            // A leader suspected of corruption sends no snapshot (C15): the receiver would get the same fault, and the
-            // two could outvote a healthy member.
-            if (AlarmTable.Suspects(AlarmTable.Load(store).Alarms, self))
+            if (ObstacleIn(store) is { } obstacle)
             {
-                Report(to, LogIndex.Zero, CatchUpProblem.LeaderSuspected, now);
+                Report(to, LogIndex.Zero, obstacle, now, damage.Cause);
                 continue;
             }
 
@@ -136,12 +135,34 @@ internal sealed class SnapshotSender(
         }
     }
 
+    /// <summary>Why the store must not be sent, or null.</summary>
+    private CatchUpProblem? ObstacleIn(IOrderedStore store)
+    {
+        if (damage.Cause is not null)
+            return CatchUpProblem.LeaderDamaged;
+        try
+        {
+            // A leader suspected of corruption sends no snapshot (C15): the receiver would get the same fault, and the
+            // two could outvote a healthy member.
+            return AlarmTable.Suspects(AlarmTable.Load(store).Alarms, self) ? CatchUpProblem.LeaderSuspected : null;
+        }
+        catch (StorageException unreadable)
+        {
+            return ProblemOfRead(unreadable);
+        }
+    }
+
+    private static CatchUpProblem ProblemOfRead(StorageException failed) =>
+        failed.MayBeDamage ? CatchUpProblem.LeaderDamaged : CatchUpProblem.LeaderDiskFull;
+
     private void StartTransfer(BackgroundMessage.SendSnapshot request, IOrderedStore store, Instant now)
     {
         // The transfer needs its own copy of the store, because the store changes and may be replaced in the meantime.
         if (catalog.TryCopy(store, out var failed) is not { } copy)
         {
-            Report(request.To, LogIndex.Zero, CatchUpProblem.LeaderDiskFull, now, failed!.Message);
+            var isDamaged = failed!.Failure == StorageFailure.Corrupt;
+            var problem = isDamaged ? CatchUpProblem.LeaderDamaged : CatchUpProblem.LeaderDiskFull;
+            Report(request.To, LogIndex.Zero, problem, now, failed.Message);
             return;
         }
 
@@ -156,7 +177,7 @@ internal sealed class SnapshotSender(
         {
             copy.Store.Dispose();
             catalog.Discard(copy.Path);
-            Report(request.To, LogIndex.Zero, CatchUpProblem.LeaderDiskFull, now, unreadable.Message);
+            Report(request.To, LogIndex.Zero, ProblemOfRead(unreadable), now, unreadable.Message);
         }
     }
 

@@ -1,0 +1,85 @@
+using KvStore.Platform;
+using KvStore.Primitives;
+using static KvStore.Node.Tests.DamageScene;
+
+namespace KvStore.Node.Tests;
+
+public sealed class StoreScrubTests
+{
+    private static readonly TimeSpan _interval = TimeSpan.FromSeconds(40);
+
+    [Fact]
+    public void Scrub_OfAnIdleMember_ComesRoundOncePerInterval()
+    {
+        var scene = Scrubbed(_interval);
+
+        scene.Cluster.Run(2.9 * _interval);
+
+        Count(scene.Patient, TraceKind.StoreScrubbed).Should().Be(3);
+        scene.Patient.Node!.Damage.Should().BeNull();
+    }
+
+    [Fact]
+    public void Scrub_FindsDamageThatNobodyReads_AndForgetsItWhenItHasPassed()
+    {
+        var scene = Scrubbed(_interval);
+        DamageValue(scene.Patient, key: 20);
+
+        scene.Cluster.Run(2 * _interval);
+
+        scene.Patient.Node!.Damage.Should().NotBeNull();
+        Count(scene.Patient, TraceKind.StoreDamaged).Should().Be(1);
+        Count(scene.Patient, TraceKind.StoreScrubbed).Should().Be(0);
+        scene.Patient.Stores.Mend();
+        scene.Cluster.Until(() => scene.Patient.Node.Damage is null, "the end of the damage");
+    }
+
+    [Fact]
+    public void Scrub_OfAMemberThatOftenRestarts_GetsRound()
+    {
+        var scene = Scrubbed(_interval);
+        var member = scene.Patient;
+        // A real store has a directory on the member's disk.
+        member.Disk.CreateDirectory(member.Node!.StorePath);
+
+        for (var start = 0; start < 30; start++)
+        {
+            member.Kill();
+            member.Start();
+            scene.Cluster.Run(_interval / 30);
+        }
+
+        Count(member, TraceKind.StoreScrubbed).Should().BePositive();
+    }
+
+    [Fact]
+    public void Scrub_WithoutAnInterval_RunsOnlyAfterAFailedRead()
+    {
+        var scene = Scrubbed(interval: null);
+        var member = scene.Patient;
+        scene.Cluster.Run(_interval);
+        Count(member, TraceKind.StoreScrubbed).Should().Be(0);
+
+        member.StoreOptions.ReadFailed!("a copy", new StorageException(StorageFailure.Io, "bad sector"));
+        scene.Cluster.Run(_interval);
+
+        Count(member, TraceKind.StoreScrubbed).Should().Be(1);
+        Count(member, TraceKind.StoreDamaged).Should().Be(0);
+    }
+
+    [Fact]
+    public void Scrub_WithoutFileDescriptors_ReportsNoDamage_AndGoesOnLater()
+    {
+        var scene = Scrubbed(_interval);
+        scene.OnScanStep = static _ => throw new StorageException(StorageFailure.TooManyFiles, "too many open files");
+        scene.Cluster.Run(_interval);
+        scene.OnScanStep = null;
+
+        scene.Cluster.Until(() => Count(scene.Patient, TraceKind.StoreScrubbed) > 0, "a whole pass");
+
+        Count(scene.Patient, TraceKind.StoreDamaged).Should().Be(0);
+    }
+
+    private static DamageScene Scrubbed(TimeSpan? interval) =>
+        new(members: 1, options => options with { ScrubInterval = interval, ScrubStepBytes = 100 });
+}

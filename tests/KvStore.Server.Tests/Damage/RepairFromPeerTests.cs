@@ -1,0 +1,206 @@
+using Google.Protobuf;
+using KvStore.Grpc;
+using KvStore.Grpc.Client;
+using KvStore.Protocol;
+using KvStore.Protocol.Etcd;
+using KvStore.Testing;
+
+namespace KvStore.Server.Tests;
+
+/// <summary>
+/// Damages the stores of real members (DAMAGE.md). No test restarts a member that ends, so each repair must happen
+/// within its process.
+/// </summary>
+[Trait("Tier", "e2e")]
+public sealed class RepairFromPeerTests
+{
+    /// <summary>All values together are larger than one piece of a large range.</summary>
+    private const int Keys = 40;
+    private const int ValueBytes = 100_000;
+    private const int DamagedKey = 30;
+    private const string Repaired = "replaced the damaged store with that of a peer";
+    private const string NoScrub = "--scrub-interval=0";
+
+    [Fact]
+    public async Task Scrub_FindsAFlippedBit_AndTheMemberGetsASoundStore_AndKeepsTheOldOne()
+    {
+        using var cluster = await StartAsync(members: 3, "--scrub-interval=1s");
+        var member = cluster.Members[0];
+        var id = (await cluster.ChannelOf(member).GetAsync("key0")).Header.MemberId;
+        await member.TerminateAsync();
+        await cluster.StartMembersAsync(member);
+        await member.UntilLoggedAsync("scrubbed the store, and found no damage");
+
+        var table = FlipBit(cluster, member, DamagedKey);
+
+        (await UntilRepairedAsync(cluster, member)).Header.MemberId.Should().Be(id);
+        File.Exists(table).Should().BeTrue();
+        (await cluster.Ctl().RunAsync("doctor")).Output.Should().Contain("DiskDamagesStores: m1");
+    }
+
+    /// <summary>The only sound member has no leader while the other two fetch its store.</summary>
+    [Fact]
+    public async Task TwoStoresThatDoNotOpen_AreFetchedFromTheThirdMember()
+    {
+        using var cluster = await StartAsync(members: 3);
+        var (first, second) = (cluster.Members[0], cluster.Members[1]);
+        await first.TerminateAsync();
+        await second.TerminateAsync();
+        File.Delete(TableOf(cluster, first, DamagedKey));
+        await File.WriteAllTextAsync(Path.Combine(StoreOf(cluster, second), "CURRENT"), "nonsense");
+
+        first.Start();
+        // This member finds its peers only because they dial it.
+        second = cluster.Substitute(second.With($"--initial-cluster={cluster.InitialCluster([second])}"));
+        second.Start();
+
+        await UntilRepairedAsync(cluster, first);
+        await UntilRepairedAsync(cluster, second);
+        (await MetricsOfAsync(second)).Should().Contain("kvstore_store_layout{layout=\"split\"} 1");
+    }
+
+    [Fact]
+    public async Task Entry_ThatNeedsADamagedValue_StopsTheMemberUntilItHasASoundStore()
+    {
+        using var cluster = await StartAsync(members: 3, NoScrub);
+        var member = cluster.Members[0];
+        await member.TerminateAsync();
+        FlipBit(cluster, member, DamagedKey);
+        await cluster.Ctl(cluster.Members[1]).SucceedAsync("put", "--ignore-value", $"key{DamagedKey}");
+
+        member.Start();
+
+        await UntilRepairedAsync(cluster, member);
+        member.Process.Errors.Should().Contain("the log cannot be applied to the damaged store");
+    }
+
+    [Fact]
+    public async Task Disk_ThatHasNeededThreeRepairs_GetsNoFurtherOne_UntilTheOperatorAllowsIt()
+    {
+        using var cluster = await StartAsync(members: 3, NoScrub);
+        var member = cluster.Members[0];
+        await member.TerminateAsync();
+        FlipBit(cluster, member, DamagedKey);
+        var record = Path.Combine(cluster.Folder(member.Name), "member/snap/repairs");
+        await File.WriteAllLinesAsync(record, Enumerable.Repeat($"{DateTimeOffset.UtcNow.ToUnixTimeSeconds()}", 3));
+        await cluster.StartMembersAsync(member);
+
+        var doctor = await cluster.Ctl().RunAsync("doctor");
+
+        doctor.ExitCode.Should().NotBe(0);
+        doctor
+            .Output.Should()
+            .MatchRegex("CRITICAL +StoreDamaged: m1")
+            .And.MatchRegex("CRITICAL +DiskDamagesStores: m1");
+        await member.UntilLoggedAsync("this disk has needed 3 repairs within a week");
+        (await MetricsOfAsync(member)).Should().Contain("\nkvstore_store_damaged 1");
+        (await cluster.Ctl().SucceedAsync("get", $"key{DamagedKey}")).Should().Contain(ValueOf(DamagedKey));
+        File.Delete(record);
+        await UntilRepairedAsync(cluster, member);
+    }
+
+    [Fact]
+    public async Task Member_WithoutAPeer_ServesWhatItCanRead_AndFailsOtherReadsAsUnavailable()
+    {
+        using var cluster = await StartAsync(members: 1, NoScrub);
+        var member = cluster.Members[0];
+        await member.TerminateAsync();
+        FlipBit(cluster, member, DamagedKey);
+        await cluster.StartMembersAsync(member);
+        var channel = cluster.ChannelOf(member);
+
+        // The first list meets the damage while it is being sent.
+        var listed = await Awaiting(() => ListAsync(channel)).Should().ThrowAsync<GrpcException>();
+        listed.Which.Code.Should().Be(StatusCode.Unavailable);
+        await MustBeUnreadableAsync(() => ListAsync(channel));
+        await MustBeUnreadableAsync(() => channel.GetAsync($"key{DamagedKey}"));
+        (await cluster.Ctl().RunAsync("endpoint", "hashkv"))
+            .Errors.Should()
+            .Contain(KvStoreErrors.StoreUnreadable.Text);
+
+        (await channel.GetAsync("key0")).Kvs[0].Value.ToStringUtf8().Should().Be(ValueOf(0));
+        await channel.PutAsync("new", "value");
+        await member.UntilLoggedAsync("kvctl member recover");
+    }
+
+    [Fact]
+    public async Task Store_ThatIsMissingAsAWhole_IsRefused_AlthoughPeersRun()
+    {
+        using var cluster = await StartAsync(members: 3);
+        var member = cluster.Members[0];
+        await member.TerminateAsync();
+        Directory.Delete(StoreOf(cluster, member), recursive: true);
+
+        member.Start();
+
+        await member.Process.WaitForExitAsync(Timeouts.Usual);
+        member.Process.Errors.Should().Contain("is its disk mounted?").And.NotContain("asking a peer");
+    }
+
+    private static async Task<ProcessCluster> StartAsync(int members, params string[] flags)
+    {
+        var cluster = await ProcessCluster.StartAsync(new() { Members = members, Flags = _ => flags });
+        for (var key = 0; key < Keys; key++)
+            await cluster.ChannelOf(cluster.Members[0]).PutAsync($"key{key}", ValueOf(key));
+        foreach (var member in cluster.Members)
+            await cluster.ChannelOf(member).GetAsync("key0");
+        return cluster;
+    }
+
+    private static string ValueOf(int key)
+    {
+        var bytes = new byte[ValueBytes / 4 * 3];
+        new Random(key).NextBytes(bytes);
+        return Convert.ToBase64String(bytes);
+    }
+
+    private static string StoreOf(ProcessCluster cluster, ServerProcess member) =>
+        Path.Combine(cluster.Folder(member.Name), "member/snap/db-0");
+
+    private static int OffsetOf(string table, int key) =>
+        File.ReadAllBytes(table).AsSpan().IndexOf(System.Text.Encoding.ASCII.GetBytes(ValueOf(key), 1000, 16));
+
+    private static string TableOf(ProcessCluster cluster, ServerProcess member, int key) =>
+        Directory.GetFiles(StoreOf(cluster, member), "*.sst").Single(table => OffsetOf(table, key) >= 0);
+
+    private static string FlipBit(ProcessCluster cluster, ServerProcess member, int key)
+    {
+        var table = TableOf(cluster, member, key);
+        var offset = OffsetOf(table, key);
+        using var file = File.OpenHandle(table, FileMode.Open, FileAccess.Write, FileShare.ReadWrite);
+        RandomAccess.Write(file, [(byte)(ValueOf(key)[1000] ^ 4)], offset);
+        return table;
+    }
+
+    private static Task<RangeResponse> ListAsync(GrpcChannel channel) =>
+        channel.UnaryAsync(
+            GrpcPaths.Range,
+            new RangeRequest { Key = ByteString.CopyFromUtf8("key"), RangeEnd = ByteString.CopyFromUtf8("kez") },
+            RangeResponse.Parser,
+            new CallOptions { Timeout = Timeouts.Usual }
+        );
+
+    private static async Task MustBeUnreadableAsync(Func<Task> read)
+    {
+        var failed = await Awaiting(read).Should().ThrowAsync<GrpcException>();
+        failed.Which.Status.Should().Be(new GrpcStatus(StatusCode.Unavailable, KvStoreErrors.StoreUnreadable.Text));
+    }
+
+    private static async Task<string> MetricsOfAsync(ServerProcess member)
+    {
+        using var http = new HttpClient();
+        return await http.GetStringAsync(new Uri($"http://{member.Endpoint}/metrics"));
+    }
+
+    /// <summary>Waits for the repair, and returns all keys as the member then lists them.</summary>
+    private static async Task<RangeResponse> UntilRepairedAsync(ProcessCluster cluster, ServerProcess member)
+    {
+        await member.UntilLoggedAsync(Repaired);
+        await Until.TrueAsync(member.IsHealthyAsync, Timeouts.Longer);
+        using var channel = cluster.Connect(member);
+        var listed = await ListAsync(channel);
+        var values = listed.Kvs.Select(static pair => pair.Value.ToStringUtf8());
+        values.Should().BeEquivalentTo(Enumerable.Range(0, Keys).Select(ValueOf));
+        return listed;
+    }
+}
