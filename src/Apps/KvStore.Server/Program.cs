@@ -10,6 +10,7 @@ internal static class Program
 {
     public static async Task<int> Main(string[] arguments)
     {
+        LargeHost.HideProcessors();
         Processors.LimitRuntimePools();
         ProcessVariables.EnsureHome();
         ProcessVariables.ForgetTerminal();

@@ -10,6 +10,14 @@ namespace KvStore.Grpc.Server;
 public static class Processors
 {
     /// <summary>
+    /// With more processors, .NET's thread pool has further queues for the work that its own threads queue, and empties
+    /// those first (ThreadPoolWorkQueue.cs). Reads of sockets and replies of the lanes then wait behind any flood.
+    /// </summary>
+    public const int OneQueueMax = 32;
+
+    public static bool HasSeveralQueues => Environment.ProcessorCount > OneQueueMax;
+
+    /// <summary>
     /// The available processors, up to the garbage collector's MaxHeapCount. That setting holds the cap, because the
     /// collector needs it before any code of the program runs. KvStore.Server.csproj sets it.
     /// </summary>

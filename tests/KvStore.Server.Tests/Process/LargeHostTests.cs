@@ -78,6 +78,33 @@ public sealed class LargeHostTests : IDisposable
         affinities.Should().Equal(AffinityOf($"/proc/{member.Process.Id}"));
     }
 
+    /// <summary>Above 32 processors, the runtime's thread pool lets a flood of reads starve all calls.</summary>
+    [Theory]
+    [InlineData(
+        "ready to serve client requests",
+        "--listen-peer-urls=http://127.0.0.1:0",
+        "--listen-client-urls=unix://c:0",
+        "--advertise-client-urls=unix://c:0"
+    )]
+    [InlineData("started gRPC proxy", "grpc-proxy", "start", "--listen-addr=127.0.0.1:0", "--endpoints=unix://c:0")]
+    public async Task MemberOrProxy_OnALargeHost_RunsWith32Processors_UnderItsOwnName(
+        string ready,
+        params string[] words
+    )
+    {
+        File.CreateSymbolicLink(_folder.Combine("etcd"), Checkout.Server);
+        string[] shell = ["-c", "cd \"$0\" && DOTNET_PROCESSOR_COUNT=64 exec ./etcd \"$@\"", _folder.Path, .. words];
+        using var program = new ServerProcess("sh", "large", 0, 0, shell);
+
+        program.Start();
+        await program.UntilLoggedAsync(ready);
+
+        var process = $"/proc/{program.Process.Id}";
+        File.ReadAllText($"{process}/environ").Split('\0').Should().Contain("DOTNET_PROCESSOR_COUNT=32");
+        File.ReadAllText($"{process}/cmdline").Split('\0').Should().Equal(["./etcd", .. words, ""]);
+        NameOf(process).Should().Be("etcd");
+    }
+
     private async Task<ProcessCluster> StartAsync(int available, Dictionary<string, string> environment)
     {
         var library = _folder.Combine("processors.so");

@@ -99,6 +99,7 @@ internal static class MemberProcess
     {
         foreach (var warning in options.Warnings)
             logger.Warn(warning);
+        LargeHost.WarnIfNotHidden(logger);
         if (options.UnsafeNoSync)
             logger.Warn("--unsafe-no-fsync: a crash of the machine can lose acknowledged writes");
         if (options.Memory.Bytes < MemoryBudget.BytesMin)

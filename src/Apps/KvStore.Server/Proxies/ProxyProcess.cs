@@ -40,6 +40,7 @@ internal static class ProxyProcess
         var logger = stop.OpenLog(command.Hosting);
         foreach (var warning in line.Warnings)
             logger.Warn(warning);
+        LargeHost.WarnIfNotHidden(logger);
 
         try
         {
