@@ -33,7 +33,8 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
         _keys = MvccStore.Open(_store, new MvccOptions(), this);
         _applier = new Applier(_keys, _store, new ApplierOptions(), this);
         _applier.Leases.Promote(default, TimeSpan.Zero);
-        _watch = new WatchLane(new MvccWatchHistory(_keys), new WatchLaneOptions { Prng = new Prng(2) }, this);
+        var watching = new WatchLaneOptions { Prng = new Prng(2), CancelInterval = TimeSpan.Zero };
+        _watch = new WatchLane(new MvccWatchHistory(_keys), watching, this);
         _watch.Attach(this);
         Status = new NodeStatus
         {

@@ -106,7 +106,9 @@ public sealed class SlowStreamTests
             fixture.Put("a", $"{i}");
         fixture.Store.Compact(new Revision(5));
         fixture.Run();
-        stream.ReadAll().Show().Should().Equal("0@2: a=0@2", "0@0: canceled compacted=5");
+        stream.ReadAll().Show().Should().Equal("0@2: a=0@2");
+        fixture.NextCancelRound();
+        stream.ReadAll().Show().Should().Equal("0@0: canceled compacted=5");
         fixture.Put("a", "after");
         stream.ReadAll().Should().BeEmpty();
         fixture.Statistics().Watchers.Should().Be(0);
@@ -191,6 +193,7 @@ public sealed class SlowStreamTests
         ahead.Compact(new Revision(4));
         fixture.Store = ahead;
         fixture.Send(WatchMessage.StoreReplaced(ahead));
+        fixture.NextCancelRound();
         stream.ReadAll().Show().Should().Equal("0@0: canceled compacted=4");
         fixture.Put("a", "6");
         stream.ReadAll().Show().Should().Equal("1@6: a=6@6");

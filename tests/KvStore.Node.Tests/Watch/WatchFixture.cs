@@ -90,6 +90,9 @@ internal sealed class WatchFixture : ILane<WatchMessage>, ITraceSink
         Send(WatchMessage.Tick(_now));
     }
 
+    /// <summary>Lets enough time pass for the lane to cancel the watchers that cannot go on.</summary>
+    public void NextCancelRound() => Tick(TimeSpan.FromMilliseconds(100));
+
     public WatchStatistics Statistics()
     {
         Tick();

@@ -36,6 +36,7 @@ public sealed class WatchLaneTests
         _fixture.Post(WatchMessage.EndRequests(stream.Id));
 
         _fixture.Run();
+        _fixture.NextCancelRound();
 
         stream.ReadAll().Select(static response => response.Canceled).Should().Equal(false, isComplete);
         stream.IsComplete.Should().Be(isComplete);
@@ -95,11 +96,70 @@ public sealed class WatchLaneTests
         stream.Request("a", start: 2);
         stream.Request("a", start: 3);
         _fixture.Run();
+        _fixture.NextCancelRound();
         stream
             .ReadAll()
             .Show()
             .Should()
             .Equal("0@4: created", "1@4: created", "1@4: a=2@3 a=3@4", "0@0: canceled compacted=3");
+        _fixture.Statistics().Watchers.Should().Be(1);
+    }
+
+    // WA-7: released clients reopen a compacted watch without a pause.
+    [Theory]
+    [InlineData(10)]
+    [InlineData(99)]
+    [InlineData(100)]
+    public void CompactedWatch_ThatIsReopenedAtOnce_EndsTenTimesASecond(int tickMillis)
+    {
+        var stream = OpenStreamAfterCompaction();
+        stream.Request("a", start: 2);
+        _fixture.Run();
+        var turns = 0;
+
+        for (var millis = 0; millis < 10_000; millis += tickMillis)
+        {
+            _fixture.Tick(TimeSpan.FromMilliseconds(tickMillis));
+            while (turns < 1000 && stream.ReadAll().Any(static response => response.Canceled))
+            {
+                turns++;
+                stream.Request("a", start: 2);
+                _fixture.Run();
+            }
+        }
+
+        turns.Should().BeInRange(95, 101);
+    }
+
+    // WA-7: progress would tell the compacted watcher's client to resume after the events that it has missed.
+    [Fact]
+    public void CompactedWatcher_UntilItsRound_DelaysOnlyTheProgressOfItsStream()
+    {
+        var stream = OpenStreamAfterCompaction();
+        stream.Request("a", start: 2);
+        stream.Request("a");
+        stream.RequestProgress();
+        _fixture.Put("a", "3");
+
+        stream.ReadAll().Show().Should().Equal("0@3: created", "1@3: created", "1@4: a=3@4");
+        _fixture.NextCancelRound();
+
+        stream.ReadAll().Select(static response => response.WatchId).Should().Equal(0, -1);
+    }
+
+    [Fact]
+    public void CompactedWatcher_ThatItsClientCancels_DoesNotEndTheNextOneWithItsId()
+    {
+        var stream = OpenStreamAfterCompaction();
+        stream.Request("a", start: 2, watchId: 7);
+        _fixture.Run();
+        stream.Cancel(7);
+        stream.Request("a", watchId: 7);
+        _fixture.Run();
+
+        _fixture.NextCancelRound();
+
+        stream.ReadAll().Select(static response => response.Canceled).Should().Equal(false, true, false);
         _fixture.Statistics().Watchers.Should().Be(1);
     }
 
@@ -384,5 +444,13 @@ public sealed class WatchLaneTests
         public void GiveUp() { }
 
         public void Fail() { }
+    }
+
+    private StreamProbe OpenStreamAfterCompaction()
+    {
+        _fixture.Put("a", "1");
+        _fixture.Put("a", "2");
+        _fixture.Store.Compact(new Revision(3));
+        return _fixture.OpenStream();
     }
 }

@@ -69,6 +69,7 @@ public sealed class WatchMemoryTests
         modest.Create("a", "y");
 
         fixture.Commit(Change.Delete("a"), Change.Delete("b"), Change.Delete("c"));
+        fixture.NextCancelRound();
 
         greedy
             .ReadAll()

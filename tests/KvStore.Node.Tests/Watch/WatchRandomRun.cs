@@ -93,6 +93,8 @@ internal sealed class WatchRandomRun
         foreach (var stream in _streams)
         {
             ReadAll(stream);
+            _fixture.NextCancelRound();
+            ReadAll(stream);
             stream.Waiting.Should().Be(0);
         }
 

@@ -21,6 +21,8 @@ namespace KvStore.Node;
 ///   a tick.
 /// WA-6: after a response with events, its watcher has every event up to the header's revision. Some clients, such as
 ///   etcd3 for Node.js, resume after that revision. The fragments of a response count as one response.
+/// WA-7: a watcher that cannot go on is cancelled in the next round (<see cref="WatchLaneOptions.CancelInterval"/>).
+///   Until then it is neither synced nor unsynced, so it gets no event, and its stream's request for progress waits.
 /// </remarks>
 public sealed class WatchLane : ILaneHandler<WatchMessage>
 {
@@ -38,6 +40,7 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
     private readonly HeldEvents _held = new();
     private readonly List<WatchStream> _progressRequests = [];
     private readonly List<WatcherState> _overtaken = [];
+    private readonly List<WatcherState> _ending = [];
     private readonly List<WatchStream> _over = [];
     private readonly List<WatchStream> _unflushed = [];
     private IWatchHistory _history;
@@ -45,6 +48,7 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
     private Revision _revision;
     private Revision _revisionAtLastTick;
     private Instant _now;
+    private Instant _cancelDue;
     private int _watchers;
     private long _watcherBytes;
     private long _requestBytes;
@@ -289,19 +293,35 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
     {
         _unsynced.AdvanceSlice(_history, _revision, _overtaken, out var compacted);
         foreach (var watcher in _overtaken)
+            CancelInNextRound(watcher, WatchHead.Compacted(compacted));
+        _overtaken.Clear();
+        if (_unsynced.Overwhelmed is { } overwhelmed)
+            CancelInNextRound(overwhelmed, WatchHead.BeyondMemory);
+        if (_options.CancelInterval == TimeSpan.Zero)
+            CancelEnding();
+    }
+
+    private void CancelInNextRound(WatcherState watcher, ReadOnlyMemory<byte> head)
+    {
+        StopDelivery(watcher);
+        watcher.FinalHead = head;
+        _ending.Add(watcher);
+    }
+
+    private void CancelEnding()
+    {
+        foreach (var watcher in _ending)
         {
-            var stream = watcher.Stream;
+            // The client may have cancelled the watcher meanwhile, and reused its ID.
+            if (watcher.Stream.Watchers.GetValueOrDefault(watcher.Id) != watcher)
+                continue;
             Remove(watcher);
             // As in etcd, the header's revision is zero: any current revision would suggest that the watcher has
             // received all events up to it.
-            stream.Send(new WatchFrame(watcher.Id, new(Revision.Zero) { Head = WatchHead.Compacted(compacted) }));
+            watcher.Stream.Send(new WatchFrame(watcher.Id, new(Revision.Zero) { Head = watcher.FinalHead }));
         }
 
-        _overtaken.Clear();
-        if (_unsynced.Overwhelmed is not { } overwhelmed)
-            return;
-        Remove(overwhelmed);
-        overwhelmed.Stream.Send(new WatchFrame(overwhelmed.Id, new(Revision.Zero) { Head = WatchHead.BeyondMemory }));
+        _ending.Clear();
     }
 
     private void Open(WatchStreamId id, IWatchStreamSink sink)
@@ -383,12 +403,17 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
         watcher.Stream.ProgressWatchers -= watcher.WantsProgress ? 1 : 0;
     }
 
-    private void Detach(WatcherState watcher)
+    private void StopDelivery(WatcherState watcher)
     {
         if (watcher.IsSynced)
             watcher.Range.RemoveSynced(watcher);
-        else
+        else if (!watcher.IsEnding)
             _unsynced.Remove(watcher);
+    }
+
+    private void Detach(WatcherState watcher)
+    {
+        StopDelivery(watcher);
         _watcherBytes -= BytesOf(watcher.Range.Range);
         _index.Remove(watcher);
         _watchers--;
@@ -432,7 +457,7 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
             return false;
         foreach (var watcher in stream.Watchers.Values)
         {
-            if (watcher.ProgressFrom > _revision)
+            if (watcher.ProgressFrom > _revision || watcher.IsEnding)
                 return false;
         }
 
@@ -445,6 +470,8 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
         if (_revision == _revisionAtLastTick && _history.Current is var current && current > _revision)
             FallBehind(current);
         _revisionAtLastTick = _revision;
+        if (now >= _cancelDue)
+            RunCancelRound();
         long framesInFlight = 0,
             bytesInFlight = 0;
         foreach (var stream in _streams.Values)
@@ -479,6 +506,15 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
             framesInFlight,
             bytesInFlight
         );
+    }
+
+    private void RunCancelRound()
+    {
+        CancelEnding();
+        // If ticks come once in each interval, a tick that is slightly early must still find the next round due.
+        var planned = _cancelDue + _options.CancelInterval;
+        var earliest = _now + (_options.CancelInterval / 2);
+        _cancelDue = planned > earliest ? planned : earliest;
     }
 
     private void NotifyProgress(WatchStream stream)

@@ -80,6 +80,13 @@ public sealed record WatchLaneOptions
     public TimeSpan ProgressInterval { get; init; } = TimeSpan.FromMinutes(10);
 
     /// <summary>
+    /// Watchers that cannot go on, usually because of a compaction, are cancelled at a tick, once in this interval.
+    /// Released clients reopen such a watch without a pause, and rely on etcd's equal interval to pace them
+    /// (watchable_store.go, syncWatchersLoop). Zero cancels at once, for a lane that gets no ticks.
+    /// </summary>
+    public TimeSpan CancelInterval { get; init; } = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>
     /// Adds jitter to progress notifications, and seeds the hash of watched keys, so that clients cannot force
     /// collisions.
     /// </summary>

@@ -61,5 +61,10 @@ internal sealed class WatcherState
     /// <summary>The sort key among the stream's unsynced watchers; valid while this watcher is unsynced.</summary>
     public CatchUpOrder Order { get; set; }
 
+    /// <summary>The head of the response that will cancel this watcher; empty unless it is ending (WA-7).</summary>
+    public ReadOnlyMemory<byte> FinalHead { get; set; }
+
+    public bool IsEnding => !FinalHead.IsEmpty;
+
     public bool IsSynced => SyncedPosition >= 0;
 }
