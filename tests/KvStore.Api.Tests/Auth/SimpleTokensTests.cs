@@ -57,6 +57,28 @@ public sealed class SimpleTokensTests
         tokens.TryIdentify("t.1", _current, out _).Should().BeFalse();
     }
 
+    // The timer removes expired tokens while the Apply thread sorts all tokens to evict some.
+    [Fact]
+    public async Task Assign_BeyondTheLimit_ToleratesRemovalsOnAnotherThread()
+    {
+        var evictions = 0;
+        using var tokens = new SimpleTokens(_time, TimeSpan.FromSeconds(300), countMax: 4)
+        {
+            OnEvicted = () => evictions++,
+        };
+        var assigning = Task.Run(() =>
+        {
+            for (var i = 0; evictions < 200_000; i++)
+                tokens.Assign(i % 2 == 0 ? "kept" : "removed", $"t.{i}");
+        });
+
+        while (!assigning.IsCompleted)
+            tokens.RevokeUser("removed");
+
+        await assigning;
+        tokens.Count.Should().BeLessThanOrEqualTo(4);
+    }
+
     [Theory]
     [InlineData("abc.12", 12UL)]
     [InlineData("abc", null)]

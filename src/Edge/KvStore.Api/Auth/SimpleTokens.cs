@@ -124,7 +124,9 @@ public sealed class SimpleTokens : ITokenAssignments, ICallerTokens, IDisposable
 
     private void RemoveOldest()
     {
+        // Only the dictionary's own copy is atomic. LINQ's has null entries if the timer removes tokens meanwhile.
         var oldest = _tokens
+            .ToArray()
             .OrderBy(static entry => entry.Value.UsedAt)
             .Take(1 + (_countMax / EvictedShare))
             .Select(static entry => entry.Key)
