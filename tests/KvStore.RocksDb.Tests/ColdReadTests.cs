@@ -7,6 +7,10 @@ namespace KvStore.RocksDb.Tests;
 public sealed class ColdReadTests
 {
     [Fact]
+    public void BlocksFromTheCacheOfZfs_AreNoReadOfTheDisk() =>
+        new ThreadReads(Blocks: 16, Waits: 3).HasWaitedForDiskSince(new(Blocks: 0, Waits: 3)).Should().BeFalse();
+
+    [Fact]
     public void Reads_OfOneCall_Overlap()
     {
         using var together = new Barrier(4);
@@ -57,9 +61,9 @@ public sealed class ColdReadTests
         var read = new byte[values.Length];
 
         await CachedTables.EvictAsync(scratch.Path);
-        var blocksBefore = PageCache.BlocksReadByThread();
+        var before = PageCache.ReadsOfThread();
         store.TryGetMany(keys, places, read).Should().BeTrue();
-        PageCache.BlocksReadByThread().Should().BeGreaterThan(blocksBefore);
+        PageCache.ReadsOfThread().HasWaitedForDiskSince(before).Should().BeTrue();
         read.SequenceEqual(values).Should().BeTrue();
 
         await CachedTables.EvictAsync(scratch.Path);

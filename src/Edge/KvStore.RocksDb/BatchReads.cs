@@ -135,9 +135,9 @@ internal sealed class BatchReads(DatabaseHandle database, RocksStoreOptions opti
     )
     {
         var read = Interlocked.Increment(ref _groups) % GroupsPerFill == 0 ? _filling : _passing;
-        var blocksBefore = PageCache.BlocksReadByThread();
+        var before = PageCache.ReadsOfThread();
         var hasAll = family.TryGetMany(read, keys, places, destination);
-        if (PageCache.BlocksReadByThread() != blocksBefore)
+        if (PageCache.ReadsOfThread().HasWaitedForDiskSince(before))
         {
             _isCold = true;
             options.ListReadDisk?.Invoke();

@@ -49,6 +49,16 @@ public sealed class StoreFilesTests : IDisposable
         pause.TotalSeconds.Should().Be(seconds);
     }
 
+    [Theory]
+    [InlineData(0.1, 2, 5)]
+    [InlineData(40, 120, 40)]
+    [InlineData(40, 600, 0)]
+    public void WarmUp_WasInVain_AlsoIfTheNextListComesAfterThePause(double pause, int untilDue, int vainPause) =>
+        StoreWarmUp
+            .VainPause(TimeSpan.FromSeconds(pause), TimeSpan.FromSeconds(untilDue))
+            .TotalSeconds.Should()
+            .Be(vainPause);
+
     [Fact]
     public async Task Start_AfterAReboot_LoadsTheFiles()
     {

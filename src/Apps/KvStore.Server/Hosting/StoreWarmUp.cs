@@ -18,6 +18,12 @@ internal sealed class StoreWarmUp(MemoryBudget budget, ILogger logger)
     /// <summary>The files are loaded again after lists have read from the disk this often.</summary>
     private const int DiskReadsPerLoading = 400;
 
+    /// <summary>A loading was in vain if lists need the disk again this soon after its pause.</summary>
+    private static readonly TimeSpan _cachedTimeMin = TimeSpan.FromMinutes(10);
+
+    /// <summary>A small store is loaded in milliseconds, so the backoff must not begin with that duration.</summary>
+    private static readonly TimeSpan _vainPauseMin = TimeSpan.FromSeconds(5);
+
     private static readonly TimeSpan _pauseMax = TimeSpan.FromHours(1);
 
     private volatile TaskCompletionSource _due = new();
@@ -54,11 +60,21 @@ internal sealed class StoreWarmUp(MemoryBudget budget, ILogger logger)
     /// keep the disk busy.
     /// </summary>
     /// <param name="loading">The duration of the latest loading.</param>
-    /// <param name="vainPause">The previous pause if the files were evicted within it, or else zero.</param>
+    /// <param name="vainPause">The result of <see cref="VainPause"/> for the loading before.</param>
     internal static TimeSpan PauseAfter(TimeSpan loading, TimeSpan vainPause)
     {
         var pause = 2 * (loading + vainPause);
         return pause < _pauseMax ? pause : _pauseMax;
+    }
+
+    /// <summary>The pause from which the next one grows, or zero if the latest loading was worthwhile.</summary>
+    /// <param name="pause">The pause after the latest loading.</param>
+    /// <param name="untilDue">The time from the end of that pause until lists have asked for another loading.</param>
+    internal static TimeSpan VainPause(TimeSpan pause, TimeSpan untilDue)
+    {
+        if (untilDue >= _cachedTimeMin)
+            return TimeSpan.Zero;
+        return pause > _vainPauseMin ? pause : _vainPauseMin;
     }
 
     private void Run(Func<string> directory, CancellationToken stop)
@@ -76,8 +92,9 @@ internal sealed class StoreWarmUp(MemoryBudget budget, ILogger logger)
 
                 var pause = PauseAfter(Stopwatch.GetElapsedTime(started), vainPause);
                 Task.Delay(pause, stop).Wait(stop);
-                vainPause = _due.Task.IsCompleted ? pause : TimeSpan.Zero;
+                var pauseEnded = Stopwatch.GetTimestamp();
                 _due.Task.Wait(stop);
+                vainPause = VainPause(pause, Stopwatch.GetElapsedTime(pauseEnded));
             }
         }
         catch (OperationCanceledException)

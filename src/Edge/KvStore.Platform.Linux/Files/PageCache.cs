@@ -15,16 +15,18 @@ public static class PageCache
     /// <summary>Linux may cut longer advice down to the disk's read-ahead, which has this size by default.</summary>
     private const int AdviceBytes = 128 << 10;
 
-    /// <summary>A number that rises when the calling thread reads from a disk. Zero if the system has none.</summary>
-    public static long BlocksReadByThread()
+    /// <summary>The calling thread's counters. They stay zero if the system has none.</summary>
+    public static ThreadReads ReadsOfThread()
     {
         const int OfThread = 1; // RUSAGE_THREAD
         const int UsageWords = 36; // struct rusage, which is longer in musl than in glibc
         const int BlocksReadAt = 11; // ru_inblock
+        const int WaitsAt = 16; // ru_nvcsw
         if (!OperatingSystem.IsLinux())
-            return 0;
+            return default;
         Span<nint> usage = stackalloc nint[UsageWords];
-        return Libc.GetUsage(OfThread, ref MemoryMarshal.GetReference(usage)) == 0 ? usage[BlocksReadAt] : 0;
+        var isKnown = Libc.GetUsage(OfThread, ref MemoryMarshal.GetReference(usage)) == 0;
+        return isKnown ? new ThreadReads(usage[BlocksReadAt], usage[WaitsAt]) : default;
     }
 
     /// <summary>The machine's memory that is free or only caches files. Zero outside Linux.</summary>
@@ -70,4 +72,11 @@ public static class PageCache
             RandomAccess.Read(file, lastByte, end - 1);
         }
     }
+}
+
+/// <summary>How many blocks a thread has read, and how often it has given up its processor to wait.</summary>
+public readonly record struct ThreadReads(long Blocks, long Waits)
+{
+    /// <summary>The blocks alone do not tell, because OpenZFS up to 2.2 also counts reads from its cache.</summary>
+    public bool HasWaitedForDiskSince(ThreadReads before) => Blocks != before.Blocks && Waits != before.Waits;
 }
