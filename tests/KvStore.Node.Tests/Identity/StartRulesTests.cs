@@ -142,6 +142,14 @@ public sealed class StartRulesTests
         StartRules.Decide(FactsOf(answers, "New"), stored).Should().BeOfType(expected);
     }
 
+    [Fact]
+    public void Founder_ThatStartsAsExisting_IsToldWhatToDoIfItHasNeverRun()
+    {
+        var refusal = (StartDecision.Refuse)StartRules.Decide(FactsOf("data silent", "Existing"), stored: null);
+
+        refusal.Reason.Should().ContainAll("its data is gone", "has never run, use --initial-cluster-state new");
+    }
+
     [Theory]
     [InlineData("m1", typeof(StartDecision.Start))]
     [InlineData("m2", typeof(StartDecision.Refuse))]

@@ -28,6 +28,10 @@ internal static class FenceReasons
     public static string DataIsGone(MemberId self, string directory) =>
         $"member {self} has already been bootstrapped: its data is gone from {directory}; {Remedies.FindData}";
 
+    /// <summary>The cluster lists a founding member with its name before that member has ever run.</summary>
+    public static string DataIsGoneOrNeverRan(MemberId self, string directory) =>
+        $"{DataIsGone(self, directory)}. If this is an initial member that has never run, use --initial-cluster-state new";
+
     public static string EtcdRuns(AskedPeer peer, string directory) =>
         $"etcd runs at {peer.Address}, and this member has no data in {directory}; KvStore cannot join etcd: "
         + "start it on the data directory of the etcd member that it replaces (is its disk mounted?)";

@@ -35,7 +35,7 @@ public static class StartRules
         // no fence, because a founding member has its name before it has ever run.
         var hasName = plan.Members.Any(member => member.Id == plan.Self && member.IsStarted);
         return facts.State == InitialState.Existing && hasName
-            ? new Refuse(FenceReasons.DataIsGone(plan.Self, facts.DataDirectory))
+            ? new Refuse(FenceReasons.DataIsGoneOrNeverRan(plan.Self, facts.DataDirectory))
             : wish;
     }
 
