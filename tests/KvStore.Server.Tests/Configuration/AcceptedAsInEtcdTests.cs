@@ -27,6 +27,7 @@ public sealed class AcceptedAsInEtcdTests : IDisposable
         "--enable-distributed-tracing",
         "--distributed-tracing-address="
     )]
+    [InlineData("*name is empty; using etcd", "--enable-distributed-tracing", "--distributed-tracing-service-name=")]
     [InlineData("--enable-log-rotation has no effect*", "--enable-log-rotation", "--log-outputs=stdout,stderr")]
     [InlineData("--enable-log-rotation has no effect*", "--enable-log-rotation", "--log-outputs=/dev/stdout")]
     [InlineData(

@@ -42,11 +42,14 @@ internal sealed record TracingSettings(Uri Collector, string ServiceName, string
             return null;
         }
 
-        return new TracingSettings(
-            collector,
-            settings.Get(DistributedTracingServiceNameFlag),
-            settings.Get(DistributedTracingInstanceIdFlag),
-            rate
-        );
+        var service = settings.Get(DistributedTracingServiceNameFlag);
+        // etcd starts with an empty name, but OpenTelemetry for .NET refuses it.
+        if (service.Length == 0)
+        {
+            service = DistributedTracingServiceNameFlag.Default;
+            settings.Warn($"--distributed-tracing-service-name is empty; using {service}");
+        }
+
+        return new TracingSettings(collector, service, settings.Get(DistributedTracingInstanceIdFlag), rate);
     }
 }

@@ -16,11 +16,14 @@ internal sealed class ListenSockets(bool sharesPorts, AnyAddress anyAddress) : I
 {
     /// <summary>
     /// The bound sockets by the text of their address, because unix socket addresses compare equal only as text.
-    /// Several sockets have the same address only with port 0; their order does not matter.
+    /// Several sockets have the same address only with --socket-reuse-port; their order does not matter.
     /// </summary>
     private readonly Dictionary<string, Queue<Socket>> _bound = new(StringComparer.Ordinal);
 
     private readonly List<IPEndPoint> _addresses = [];
+
+    /// <summary>What each URL with port 0 was bound to. Equal URLs get different ports.</summary>
+    private readonly Dictionary<ServerUrl, ServerUrl> _chosen = new(ReferenceEqualityComparer.Instance);
 
     /// <exception cref="StartException">
     /// An address is in use, belongs to another machine, or is not permitted.
@@ -31,12 +34,17 @@ internal sealed class ListenSockets(bool sharesPorts, AnyAddress anyAddress) : I
         {
             if (endpoint.IsUnix)
                 Bind(flag, endpoint.Url, SocketFile(flag, endpoint));
+            else if (endpoint.Port == 0)
+                BindAnyPort(flag, endpoint);
             else if (endpoint.Host == "localhost")
                 BindLoopback(flag, endpoint);
             else
                 Bind(flag, endpoint.Url, new IPEndPoint(endpoint.BindAddress(flag), endpoint.Port));
         }
     }
+
+    /// <summary>The URL itself, or for port 0 the address and the port that the system has chosen.</summary>
+    public ServerUrl BoundTo(ServerUrl endpoint) => _chosen.GetValueOrDefault(endpoint, endpoint);
 
     /// <summary>
     /// Hands a bound socket to Kestrel, which closes it. Binds the address now if that failed earlier.
@@ -81,6 +89,14 @@ internal sealed class ListenSockets(bool sharesPorts, AnyAddress anyAddress) : I
         }
     }
 
+    /// <summary>As in etcd, localhost then means 127.0.0.1, because the port may be in use for IPv6.</summary>
+    private void BindAnyPort(string flag, ServerUrl endpoint)
+    {
+        var at = (IPEndPoint)Bind(flag, endpoint.Url, new IPEndPoint(endpoint.BindAddress(flag), port: 0));
+        var url = $"{endpoint.Scheme}://{at}";
+        _chosen[endpoint] = new ServerUrl(endpoint.Scheme, at.Address.ToString(), at.Port, url);
+    }
+
     /// <summary>Binds both loopback addresses. One of them may be missing on the machine.</summary>
     private void BindLoopback(string flag, ServerUrl endpoint)
     {
@@ -103,7 +119,8 @@ internal sealed class ListenSockets(bool sharesPorts, AnyAddress anyAddress) : I
         }
     }
 
-    private void Bind(string flag, string url, EndPoint address)
+    /// <summary>Returns the address, with the chosen port in place of port 0.</summary>
+    private EndPoint Bind(string flag, string url, EndPoint address)
     {
         // The system lets two sockets bind the same port until they listen, so conflicts between our own sockets are
         // checked here.
@@ -120,6 +137,8 @@ internal sealed class ListenSockets(bool sharesPorts, AnyAddress anyAddress) : I
         try
         {
             var socket = Make(address);
+            if (address is IPEndPoint { Port: 0 } any)
+                address = new IPEndPoint(any.Address, ((IPEndPoint)socket.LocalEndPoint!).Port);
             if (!_bound.TryGetValue(address.ToString()!, out var bound))
             {
                 bound = new Queue<Socket>();
@@ -127,6 +146,7 @@ internal sealed class ListenSockets(bool sharesPorts, AnyAddress anyAddress) : I
             }
 
             bound.Enqueue(socket);
+            return address;
         }
         catch (SocketException exception) when (exception.SocketErrorCode == SocketError.AddressAlreadyInUse)
         {

@@ -52,7 +52,7 @@ internal static class Listeners
             {
                 GrpcKestrel.Configure(kestrel, limits);
                 foreach (var shared in ByAddress(options.Urls))
-                    Bind(kestrel, shared, options.Flag, limits, options.Tls);
+                    Bind(kestrel, bound.BoundTo(shared[0]), shared, options.Flag, limits, options.Tls);
             });
         // Handle a peer's message on the thread that has read it. Posting it to a lane costs less than switching
         // threads, and a heartbeat must not wait in the thread pool. For clients, the switch pays off: the answers of
@@ -101,6 +101,12 @@ internal static class Listeners
             throw new StartException($"--{options.Flag}: {exception.Message}", exception);
         }
 
+        foreach (var anyPort in options.Urls.Where(static url => url is { IsUnix: false, Port: 0 }))
+            logger.Info(
+                "listening on a port that the system has chosen",
+                ("listener", "--" + options.Flag),
+                ("address", bound.BoundTo(anyPort).Url)
+            );
         return application;
     }
 
@@ -175,13 +181,13 @@ internal static class Listeners
 
     private static void Bind(
         KestrelServerOptions kestrel,
+        ServerUrl endpoint,
         List<ServerUrl> shared,
         string flag,
         GrpcKestrelOptions limits,
         Func<ServerUrl, TlsServerOptions?> tls
     )
     {
-        var endpoint = shared[0];
         void Use(ListenOptions listen)
         {
             if (limits.Memory is { } memory)

@@ -1,3 +1,4 @@
+using System.Net;
 using System.Security.Cryptography;
 using KvStore.Grpc;
 using KvStore.Grpc.Server;
@@ -112,9 +113,10 @@ internal sealed class GrpcProxyCommand : IProxyCommand
             }
 
             proxy.Start();
+            var address = new IPEndPoint(_addresses.Listen.Address, sockets.BoundTo(Hosting.ListenClient[0]).Port);
             logger.Info(
                 "started gRPC proxy",
-                ("address", _addresses.Listen.ToString()),
+                ("address", address.ToString()),
                 ("endpoints", string.Join(',', options.Endpoints.Select(static endpoint => endpoint.Text)))
             );
             onReady();

@@ -78,7 +78,8 @@ internal sealed class ClientStartup(
 
     private void ReportReady()
     {
-        foreach (var endpoint in parts.Options.ListenClient.Concat(parts.Options.ListenClientHttp))
+        var given = parts.Options.ListenClient.Concat(parts.Options.ListenClientHttp);
+        foreach (var endpoint in given.Select(parts.Sockets.BoundTo))
         {
             parts.Logger.Info("ready to serve client requests", ("address", endpoint.Url));
             var message = endpoint.IsTls

@@ -30,7 +30,7 @@ internal sealed class JsonObjectReader(PipeReader body, int bytesMax) : IDisposa
         Dispose();
         while (true)
         {
-            var result = await body.ReadAsync(cancellationToken).ConfigureAwait(false);
+            var result = await ReadAsync(cancellationToken).ConfigureAwait(false);
             var buffer = result.Buffer;
             var value = Take(ref buffer, out var refusal);
             refusal ??=
@@ -67,6 +67,19 @@ internal sealed class JsonObjectReader(PipeReader body, int bytesMax) : IDisposa
     {
         _held?.Dispose();
         _held = null;
+    }
+
+    /// <summary>The web server reports a malformed chunk, or a body that ends early, as an IOException.</summary>
+    private async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await body.ReadAsync(cancellationToken).ConfigureAwait(false);
+        }
+        catch (IOException malformed) when (!cancellationToken.IsCancellationRequested)
+        {
+            throw new GatewayException(StatusCode.InvalidArgument, malformed.Message);
+        }
     }
 
     /// <summary>Skips leading blanks and takes the next object if it is complete.</summary>
