@@ -84,6 +84,7 @@ package_arm64() {
 begin_release() {
   need_program jq "to write the image and the bill of materials"
   KVSTORE_VERSION=$(version)
+  # shellcheck disable=SC2034 # native.sh reads it
   is_release=true
   use_release_runtime
   [ -z "$(git status --porcelain 2>/dev/null)" ] || say "the checkout has uncommitted changes, which the version $KVSTORE_VERSION does not show"
