@@ -105,9 +105,9 @@ internal static class FindingsPage
             $"More than {Percent(Of("HealthChecks.DescriptorsRatioMax"))} of the file descriptors or client connections are in use."
         ),
         [Ailment.MemberRestarts] = (
-            "notice",
+            Warning,
             $"A member has started within {Time(Of("RestartChecks._noticeTime"))}, and its last run did not end with an orderly stop. "
-                + $"After a crash, this is a warning for {Time(Of("RestartChecks._warningTime"))}."
+                + $"This is only a notice, except for {Time(Of("RestartChecks._warningTime"))} after a fatal signal."
         ),
         [Ailment.LeaderChangesOften] = (
             Warning,

@@ -32,6 +32,24 @@ public sealed class DoctorMemberTests(OneMember other) : IDisposable
         await UntilAsync([], member.Endpoint, Usual);
     }
 
+    [Fact]
+    public async Task Kill_IsReported_UntilAnOrderlyRestart()
+    {
+        var ignored = Usual.Replace(",MemberRestarts", "", StringComparison.Ordinal);
+        using var member = await StartAsync(NewMember(Checkout.Server));
+        await UntilAsync([], member.Endpoint, ignored);
+
+        await member.KillAsync();
+        await StartAsync(member);
+        var found = await UntilAsync(["MemberRestarts"], member.Endpoint, ignored);
+        found.TextOf("MemberRestarts").Should().Contain("its last run was killed");
+        found.ExitCode.Should().Be(0);
+
+        await member.TerminateAsync();
+        await StartAsync(member);
+        await UntilAsync([], member.Endpoint, ignored);
+    }
+
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
