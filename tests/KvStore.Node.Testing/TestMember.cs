@@ -47,6 +47,8 @@ public sealed class TestMember
 
     public KvNode? Node { get; private set; }
 
+    public KnownDamage KnownDamage { get; private set; } = new();
+
     public Answers Answers { get; private set; } = new();
 
     public List<TraceEvent> Traced { get; } = [];
@@ -78,6 +80,7 @@ public sealed class TestMember
         Process.Run(() =>
         {
             var damage = new KnownDamage();
+            KnownDamage = damage;
             StoreOptions.ReadFailed = damage.OnReadFailed;
             var platform = new NodePlatform
             {

@@ -13,7 +13,8 @@ namespace KvStore.StateMachine;
 /// </summary>
 /// <remarks>
 /// healthy members that have a digest at an index have the same one. A member that cannot continue the digest has
-///   none until the next restarting entry: its store is new or imported, or an older release has applied entries to it.
+///   none until the next restarting entry: its store is new, imported or damaged, or an older release has applied
+///   entries to it.
 /// The record <c>mdigest</c> is index(8) checksum(4), big-endian. It is valid only at the store's consistent index.
 /// </remarks>
 internal sealed class AppliedDigest
@@ -54,24 +55,16 @@ internal sealed class AppliedDigest
     /// </summary>
     public void Restart()
     {
-        var size = _writer.Measure([0], [0]);
-        var summary = new ByteWriter();
-        summary.WriteVarint((ulong)_writer.Current.Value);
-        summary.WriteVarint((ulong)size.Keys);
-        summary.WriteVarint((ulong)size.Bytes);
-        var checksum = Crc32C.Of(summary.WrittenSpan);
-        var pair = new ByteWriter();
-        var samples = Math.Min(size.Keys, SampledPairsMax);
-        for (var i = 0; i < samples; i++)
-        {
-            var key = _writer.KeyAt(i * size.Keys / samples, inBytes: false);
-            Check.That(_writer.TryGet(key, Revision.Zero, out var version), "a key with a position is live");
-            if (version.StoredBytes <= SampledPairBytesMax && TryCopy(version, pair))
-                checksum = Crc32C.Append(checksum, pair.WrittenSpan);
-        }
-
         _points.Clear();
-        _checksum = checksum;
+        try
+        {
+            _checksum = ChecksumOfSample();
+        }
+        catch (StorageException failed) when (failed.MayBeDamage)
+        {
+            // A damaged pair must neither stop the member (DAMAGE-2), nor make its data look different.
+            _checksum = null;
+        }
     }
 
     /// <summary>
@@ -100,22 +93,28 @@ internal sealed class AppliedDigest
         _writer.Batch.Put(RecordKey, record);
     }
 
-    /// <summary>
-    /// A damaged pair must not stop the member (DAMAGE-2). Without that pair, the digest differs from the peers' until
-    /// the store is repaired.
-    /// </summary>
-    private bool TryCopy(in KeyVersion version, ByteWriter pair)
+    private uint ChecksumOfSample()
     {
-        pair.Clear();
-        try
+        var size = _writer.Measure([0], [0]);
+        var summary = new ByteWriter();
+        summary.WriteVarint((ulong)_writer.Current.Value);
+        summary.WriteVarint((ulong)size.Keys);
+        summary.WriteVarint((ulong)size.Bytes);
+        var checksum = Crc32C.Of(summary.WrittenSpan);
+        var pair = new ByteWriter();
+        var samples = Math.Min(size.Keys, SampledPairsMax);
+        for (var i = 0; i < samples; i++)
         {
+            var key = _writer.KeyAt(i * size.Keys / samples, inBytes: false);
+            Check.That(_writer.TryGet(key, Revision.Zero, out var version), "a key with a position is live");
+            if (version.StoredBytes > SampledPairBytesMax)
+                continue;
+            pair.Clear();
             _writer.CopyKeyValue(version, pair);
-            return true;
+            checksum = Crc32C.Append(checksum, pair.WrittenSpan);
         }
-        catch (StorageException failed) when (failed.MayBeDamage)
-        {
-            return false;
-        }
+
+        return checksum;
     }
 
     private void Keep(LogIndex index, uint checksum)

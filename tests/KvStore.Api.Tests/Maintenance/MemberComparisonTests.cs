@@ -376,6 +376,19 @@ public sealed class MemberComparisonTests : IAsyncLifetime
         changes.Should().Equal((_ids[2], true), (_ids[2], false));
     }
 
+    [Theory]
+    [InlineData(0, true)]
+    [InlineData(2, false)]
+    public async Task Digest_LacksAMajority_OnlyAtTheMemberThatDiffers(int differing, bool leaderLacksMajority)
+    {
+        Each(static (member, _) => RestartDigest(member));
+        Each((member, i) => AddUsers(member, (i == differing ? "eve" : "bob", "same")));
+
+        await CompareDigestsAsync();
+
+        Leader.Services.Digests.LacksMajority.Should().Be(leaderLacksMajority);
+    }
+
     [Fact]
     public async Task Digest_OfAnOlderRelease_IsNotAskedFor()
     {

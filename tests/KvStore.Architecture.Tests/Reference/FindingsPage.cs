@@ -62,8 +62,8 @@ internal static class FindingsPage
         [Ailment.PeersDisconnected] = (Warning, "Two members have the same leader, but no connection to each other."),
         [Ailment.StoreDamaged] = (Critical, "A member cannot read a part of its store, and has not repaired it yet."),
         [Ailment.DiskDamagesStores] = (
-            "notice",
-            $"A member has replaced a damaged store in the last week. This is critical at {Count(Of("DamageChecks.RepairsMax"))} repairs."
+            Critical,
+            $"A member's store has needed {Count(Of("DamageChecks.RepairsMax"))} repairs in the last week. Fewer repairs are a notice."
         ),
         [Ailment.DiskLow] = (
             Warning,

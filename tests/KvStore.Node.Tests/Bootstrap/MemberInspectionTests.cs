@@ -132,6 +132,34 @@ public sealed class MemberInspectionTests
         refusal.Message.Should().Contain(NewestSegment(data));
     }
 
+    [Fact]
+    public void Log_BehindADamagedStore_IsNotTakenForSound()
+    {
+        using var data = new RealMemberData();
+        data.Fill(keepsLog: true);
+        using (var store = data.Stores.Open(data.StorePath))
+        {
+            var batch = new StoreBatch();
+            Mvcc.MetaRecords.PutConsistent(batch, new LogIndex(1000), new Term(1));
+            store.Write(batch);
+            store.Flush();
+        }
+
+        var opened = OpenedLog.Read(data.Files, data.Options, NoTrace.Instance, held: null);
+        using var log = opened.Log;
+        var inspection = new MemberInspection(data.Files, data.Stores, data.Options, () => opened);
+
+        var refusal = Invoking(() =>
+                inspection.Run(static _ => throw new StorageException(StorageFailure.Corrupt, "bad block"))
+            )
+            .Should()
+            .Throw<StorageException>()
+            .Which;
+
+        refusal.IsStoreDamage.Should().BeFalse();
+        refusal.Message.Should().Contain("entries of the log are lost");
+    }
+
     [Theory]
     [InlineData(StorageFailure.Io, true)]
     [InlineData(StorageFailure.NoSpace, false)]

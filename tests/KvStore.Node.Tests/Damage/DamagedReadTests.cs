@@ -56,14 +56,20 @@ public sealed class DamagedReadTests
     }
 
     [Fact]
-    public void Digest_WhoseSampleHasTheDamagedValue_Restarts()
+    public void Digest_WhoseSampleHasTheDamagedValue_IsDropped_AndNotRestartedForEver()
     {
         var restart = new Command { MemberAttributes = new MemberAttributes { RestartsDigest = true } };
 
         Member.Call((node, _) => node.TryPropose(RequestId.None, restart.ToByteArray()));
 
         ErrorOf(Member.Put("after", "value")).Should().BeNull();
-        Member.Node!.Applied.Digest.Should().NotBeEmpty();
+        Member.Node!.Applied.Digest.Should().BeEmpty();
+        Member.Kill();
+        Member.Start();
+        _scene.Cluster.Run(TimeSpan.FromSeconds(30));
+        var applied = Member.Node!.Applied.Index;
+        _scene.Cluster.Run(TimeSpan.FromSeconds(30));
+        Member.Node.Applied.Index.Should().Be(applied);
     }
 
     /// <summary>Also checks that the member has noticed the damage, and still takes writes.</summary>

@@ -1,4 +1,6 @@
 using Google.Protobuf;
+using KvStore.Mvcc;
+using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol.Commands;
 using static KvStore.Node.Tests.DamageScene;
@@ -88,12 +90,47 @@ public sealed class StoreRepairTests
     {
         DamageValue(_scene.Donor, key: 20);
 
-        _scene.Fetch().Stage.Should().Be(RepairStage.Failed);
+        var repair = _scene.Fetch();
+
+        (repair.Stage, repair.IsSpoiledByDisk).Should().Be((RepairStage.Failed, false));
 
         _scene.Donor.IsAlive.Should().BeTrue();
         _scene.Donor.Node!.Damage.Should().NotBeNull();
         var sent = _scene.Donor.Traced.Last(static traced => traced.Kind == TraceKind.SnapshotSendFinished);
         sent.Detail.Should().StartWith(CatchUpProblem.LeaderDamaged.Text());
+    }
+
+    [Fact]
+    public void Store_ThatTheOwnDiskCannotReadBack_IsBlamedOnThatDisk()
+    {
+        _scene.OnScanStep = member =>
+        {
+            if (member == Patient)
+                throw new StorageException(StorageFailure.Corrupt, "bad block");
+        };
+
+        _scene.Fetch().IsSpoiledByDisk.Should().BeTrue();
+    }
+
+    [Fact]
+    public void Store_OfAClusterWithOtherTerms_IsNotInstalled()
+    {
+        var repair = _scene.Fetch();
+        var own = Patient.Node!.StorePath;
+        Patient.Kill();
+        using (var received = Patient.Stores.Open(repair.ReceivedPath))
+        {
+            var batch = new StoreBatch();
+            MetaRecords.PutConsistent(batch, MetaRecords.ReadConsistent(received).Index, Term.Zero);
+            received.Write(batch);
+            received.Flush();
+        }
+
+        repair.TryInstall(Patient.Disk, Patient.Stores, _scene.Options, out _).Should().BeFalse();
+
+        repair.Problem.Should().EndWith("contradicts this member's log");
+        Patient.Start();
+        Patient.Node!.StorePath.Should().Be(own);
     }
 
     [Fact]

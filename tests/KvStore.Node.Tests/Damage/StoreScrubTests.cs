@@ -80,6 +80,43 @@ public sealed class StoreScrubTests
         Count(scene.Patient, TraceKind.StoreDamaged).Should().Be(0);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void ErrorOfTheDisk_NeedsARepair_OnlyIfTheScrubFailsToo(bool lasts)
+    {
+        var scene = Scrubbed(interval: null);
+        var member = scene.Patient;
+        var error = new StorageException(StorageFailure.Io, "input/output error");
+        scene.OnScanStep = lasts ? _ => throw error : null;
+
+        member.StoreOptions.ReadFailed!(member.Node!.StorePath, error);
+        member.KnownDamage.NeedsRepair.Should().BeFalse();
+        scene.Cluster.Run(_interval);
+
+        member.KnownDamage.NeedsRepair.Should().Be(lasts);
+        (member.Node.Damage is not null).Should().Be(lasts);
+    }
+
+    [Fact]
+    public void Read_ThatFailsDuringAQuickPass_GetsAPassOfItsOwn()
+    {
+        var scene = Scrubbed(interval: null);
+        var member = scene.Patient;
+        var error = new StorageException(StorageFailure.Io, "input/output error");
+        var steps = 0;
+        scene.OnScanStep = _ =>
+        {
+            if (++steps == 10)
+                member.StoreOptions.ReadFailed!(member.Node!.StorePath, error);
+        };
+
+        member.StoreOptions.ReadFailed!(member.Node!.StorePath, error);
+        scene.Cluster.Run(_interval);
+
+        Count(member, TraceKind.StoreScrubbed).Should().Be(2);
+    }
+
     private static DamageScene Scrubbed(TimeSpan? interval) =>
         new(members: 1, options => options with { ScrubInterval = interval, ScrubStepBytes = 100 });
 }

@@ -56,7 +56,9 @@ internal sealed class ForeignDonor : IPeerNetwork, IReplies<Reply>
 
     public void End() => _process.End();
 
-    /// <summary>Only the repair hears the stranger. Raft has no check of its own, because the handshake guards it.</summary>
+    /// <summary>
+    /// Only the repair hears the stranger. Raft has no check of its own, because the handshake guards it.
+    /// </summary>
     public bool TrySend(MemberId to, PeerChannel channel, ReadOnlyMemory<byte> frame)
     {
         if (to == _asker.Member && channel == PeerChannel.Snapshot)

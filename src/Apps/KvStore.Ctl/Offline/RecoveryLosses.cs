@@ -5,7 +5,7 @@ namespace KvStore.Ctl;
 /// <summary>Tells the operator what `member recover` cannot save from damaged data.</summary>
 internal static class RecoveryLosses
 {
-    private const string OtherSource = "prefer another member or a backup";
+    private const string OtherSource = "prefer another member if its last entry is at least as new";
 
     /// <summary>
     /// Prints each lost key at once, because there may be millions, and returns their number. Refuses to leave out
@@ -15,7 +15,7 @@ internal static class RecoveryLosses
     {
         void Warn(string text) => call.Errors.Write(GoText.Of($"warning: {text}\n"));
 
-        if (data.LostLogEnd is { } cut)
+        if (data.LostEnd is { } cut)
             Warn(
                 $"{TopText.Printable(cut)}; the recovered data will lack any writes that were there, so {OtherSource}"
             );
@@ -36,7 +36,9 @@ internal static class RecoveryLosses
             $"entry {first} of the log needs a value that cannot be read, so the recovered data will lack "
             + $"the writes of entries {first} to {data.Last.Index}, and their keys keep older values";
         if (!isForced)
-            throw Outcome.Refusal($"{fact}; recover another member, restore a backup, or use --force");
+            throw Outcome.Refusal(
+                $"{fact}; recover another member whose last entry is at least as new, or use --force"
+            );
         Warn($"{fact}; {OtherSource}");
         return lostKeys;
     }

@@ -7,7 +7,7 @@ namespace KvStore.Server;
 
 /// <summary>
 /// Runs the background jobs whose failure leaves the member's state sound. If a job throws, the supervisor logs and
-/// counts the failure, and starts the job again after a backoff. A lane is no such job: its failure ends the process.
+/// counts the failure, and starts the job again after a backoff. A lane is no such job: its failure stops the member.
 /// Thread-safe.
 /// </summary>
 internal sealed class JobSupervisor(ILogger logger, TimeProvider time)

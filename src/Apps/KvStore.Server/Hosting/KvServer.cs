@@ -184,7 +184,7 @@ internal sealed class KvServer : IAsyncDisposable
         await Bootstrap.CheckOwnerAsync(_parts, node, stop);
         var member = BuildAround(node, lateNetwork);
         var verification = new TakeoverVerification(_parts, member);
-        StoreFetch.AnswerPeers(node, member.Peers.Network);
+        StoreFetch.AnswerPeers(member);
         await member.Peers.StartAsync();
         _parts.WarmUp.Start(_parts.Jobs, () => _parts.Pins.Resolve(node.StorePath), _stopping.Token);
 

@@ -1,7 +1,6 @@
 using KvStore.Node;
 using KvStore.PeerTransport;
 using KvStore.Primitives;
-using Serilog;
 
 namespace KvStore.Server;
 
@@ -34,7 +33,7 @@ internal sealed class DamageRepair(ServerParts parts, RunningMember member)
     {
         var backoff = _backoffMin;
         var lastProblem = "";
-        while (member.Node.Damage is not null)
+        while (parts.Damage.NeedsRepair)
         {
             var (repair, problem) = await TryRoundAsync(stopping);
             if (repair is not null)
@@ -58,16 +57,23 @@ internal sealed class DamageRepair(ServerParts parts, RunningMember member)
         IEnumerable<StoreRepair> repairs,
         IRepairTarget target,
         PeerNetwork network,
-        ILogger logger,
+        ServerParts parts,
         CancellationToken stopping
     )
     {
         var problems = new List<string>();
         foreach (var repair in repairs)
         {
-            logger.Info("asking a peer for its store, to replace the damaged one", ("from", repair.Donor.ToString()));
+            if (parts.Repairs.Refusal() is { } refusal)
+                return (null, refusal);
+            parts.Logger.Info(
+                "asking a peer for its store, to replace the damaged one",
+                ("from", repair.Donor.ToString())
+            );
             if (await StoreFetch.TryAsync(repair, target, network, stopping))
                 return (repair, "");
+            if (repair.IsSpoiledByDisk)
+                parts.Repairs.Add();
             problems.Add($"member {repair.Donor}: {repair.Problem}");
         }
 
@@ -78,10 +84,8 @@ internal sealed class DamageRepair(ServerParts parts, RunningMember member)
     {
         if (DonorsOf(member.Node.Status) is not [_, ..] donors)
             return (null, $"there is no other member; {Remedies.SaveReadableKeys}");
-        if (parts.Repairs.Refusal() is { } refusal)
-            return (null, refusal);
         var repairs = donors.Select(donor => new StoreRepair(donor, RepairCause.Damage, member.Gate.History));
-        return await AskEachAsync(repairs, member.Node, member.Peers.Network, parts.Logger, stopping);
+        return await AskEachAsync(repairs, member.Node, member.Peers.Network, parts, stopping);
     }
 
     /// <summary>Followers come first, because the leader has the most work, and learners are often far away.</summary>

@@ -1,3 +1,4 @@
+using KvStore.Api;
 using KvStore.Grpc;
 using KvStore.Node;
 using KvStore.PeerTransport;
@@ -16,9 +17,10 @@ internal static class StoreFetch
     private static readonly TimeSpan _stagePoll = TimeSpan.FromMilliseconds(100);
 
     /// <summary>Lets peers request this member's store. That needs no leader.</summary>
-    public static void AnswerPeers(KvNode node, PeerNetwork network) => network.Handle(SendMethod, (from, _, _) =>
+    public static void AnswerPeers(RunningMember member) => member.Peers.Network.Handle(SendMethod, (from, _, _) =>
         {
-            if (RefusalOf(node) is { } refusal)
+            var node = member.Node;
+            if (RefusalOf(node, member.Services.Digests) is { } refusal)
                 throw new GrpcException(StatusCode.FailedPrecondition, refusal);
             if (!node.TryAsk(RequestId.None, new NodeRequest.SendStore(from, node.Status.Term)))
                 throw new GrpcException(StatusCode.Unavailable, "it is too busy");
@@ -53,14 +55,15 @@ internal static class StoreFetch
         return repair.Stage == RepairStage.Received;
     }
 
-    private static string? RefusalOf(KvNode node)
+    private static string? RefusalOf(KvNode node, DigestCheck digests)
     {
         if (node.IsHalted)
             return "it is fenced";
         if (node.Damage is not null)
             return "its store is damaged, too";
         var status = node.Status;
-        var mayDiffer = status.Suspension is { HasOtherData: true } || node.Applied.IsSuspected(status.Self);
-        return mayDiffer ? "its data may be wrong" : null;
+        var isSuspected = status.Suspension is { HasOtherData: true } || node.Applied.IsSuspected(status.Self);
+        // A copy of data that differs could give that data a majority.
+        return isSuspected || digests.LacksMajority ? "its data may be wrong" : null;
     }
 }

@@ -78,7 +78,7 @@ internal sealed class StorelessRepair(ServerParts parts, StorageException damage
         {
             await Task.Delay(_roundPause, stop);
             var repairs = gate.Donors.Select(donor => new StoreRepair(donor, RepairCause.Damage, node.History));
-            var (repair, problem) = await DamageRepair.AskEachAsync(repairs, node, network, parts.Logger, stop);
+            var (repair, problem) = await DamageRepair.AskEachAsync(repairs, node, network, parts, stop);
             if (repair is not null)
                 return repair;
             if (problem.Length > 0)

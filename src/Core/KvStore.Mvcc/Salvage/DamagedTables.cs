@@ -26,12 +26,6 @@ public sealed record DamagedTables(StorageException? Values, StorageException? K
         return new DamagedTables(values, keyTable, others);
     }
 
-    /// <summary>
-    /// True if a file is wrong, unreadable or missing. A lack of rights or descriptors is no reason to give up data.
-    /// </summary>
-    public static bool IsDamage(StorageException failed) =>
-        failed.Failure is StorageFailure.Corrupt or StorageFailure.Io or StorageFailure.NotFound;
-
     private static StorageException? FirstDamage(
         IOrderedStore store,
         ReadOnlySpan<byte> from,
@@ -51,7 +45,7 @@ public sealed record DamagedTables(StorageException? Values, StorageException? K
 
             return null;
         }
-        catch (StorageException failed) when (IsDamage(failed))
+        catch (StorageException failed) when (failed.MayBeDamage)
         {
             return failed;
         }

@@ -123,7 +123,7 @@ public sealed class ReadableValues : SalvagedStore
                 if (_scan.MoveNext() && _scan.Key.SequenceEqual(_key))
                     return true;
             }
-            catch (StorageException failed) when (DamagedTables.IsDamage(failed))
+            catch (StorageException failed) when (failed.MayBeDamage)
             {
                 // The point read decides whether this pair is lost.
             }
@@ -139,7 +139,7 @@ public sealed class ReadableValues : SalvagedStore
             {
                 return store.TryGet(_key, _looked);
             }
-            catch (StorageException failed) when (DamagedTables.IsDamage(failed))
+            catch (StorageException failed) when (failed.MayBeDamage)
             {
                 return false;
             }

@@ -131,9 +131,18 @@ public sealed class MemberInspection
         var last = damage.Watch(() =>
         {
             StoredRevisions.RefuseFormerLayout(store);
-            readStore(store);
             return MetaRecords.ReadConsistent(store);
         });
+        try
+        {
+            damage.Watch(() => readStore(store));
+        }
+        catch (StorageException failed) when (failed.IsStoreDamage && IsAheadOfLog(last, catalog))
+        {
+            // A peer's store would hide the proof that the log has lost entries (DAMAGE-1).
+            throw LostEntries(last.Index, Remedies.Rejoin);
+        }
+
         // A copy of a store gets its last entry after its values. So its manifest was cut if it has only the values.
         if (last.Index == LogIndex.Zero && damage.Watch(() => HasValues(store)))
             throw damage.Of($"the store in {catalog.Current} has values, but lacks the record of its last entry");
@@ -159,20 +168,41 @@ public sealed class MemberInspection
             throw damage.Of(
                 $"the store ends at entry {last.Index}, but the log starts after {log.FirstIndex.Previous}: entries are missing"
             );
-        var isAdopted = catalog.LogBegins == last;
-        // With --force-new-cluster, the operator accepts lost entries.
-        var mayBeAhead = isAdopted || _options.ForcesNewCluster;
         if (last.Index < opened.Recovered.Start.Index)
             MustHaveTerm(last.Index, last.Term, catalog.Current);
-        else if (!mayBeAhead && !opened.Reaches(last.Index, last.Term))
-            throw LostEntries(last.Index, damage.Watch(() => MemberTable.Load(store)));
+        if (IsAheadOfLog(last, catalog))
+            throw LostEntries(last.Index, IsAlone(store) ? Remedies.RecoverAlone : Remedies.Rejoin);
         if (last.Index >= log.Mark)
             return;
         // The store was flushed up to the mark. Unless it was just replaced, its manifest has lost its end, and opening
         // it for writing deletes the tables that are no longer listed. So first read all that the start will need.
         ReadKeptEntries(log, last.Index.Next);
-        if (!isAdopted)
+        if (catalog.LogBegins != last)
             damage.Watch(() => StoreRecords.Read(store, [], []));
+    }
+
+    /// <summary>True if the store has applied entries that the log must have, but lacks.</summary>
+    private bool IsAheadOfLog((LogIndex Index, Term Term) last, StoreCatalog catalog)
+    {
+        var isAdopted = catalog.LogBegins == last;
+        // With --force-new-cluster, the operator accepts lost entries.
+        if (isAdopted || _options.ForcesNewCluster)
+            return false;
+        var opened = _awaitLog();
+        return last.Index >= opened.Recovered.Start.Index && !opened.Reaches(last.Index, last.Term);
+    }
+
+    /// <summary>False also if the members cannot be read.</summary>
+    private static bool IsAlone(IOrderedStore store)
+    {
+        try
+        {
+            return MemberTable.Load(store).Members.Count == 1;
+        }
+        catch (StorageException failed) when (failed.MayBeDamage)
+        {
+            return false;
+        }
     }
 
     private void MustHaveTerm(LogIndex index, Term term, string store)
@@ -205,14 +235,14 @@ public sealed class MemberInspection
                 + Remedies.Rejoin
         );
 
-    private StorageException LostEntries(LogIndex applied, MemberTable members)
+    private StorageException LostEntries(LogIndex applied, string remedy)
     {
         var log = _awaitLog().Log;
         return new StorageException(
             StorageFailure.Corrupt,
             $"{_options.WalDirectory}: the log ends at entry {log.LastIndex}, but the store in {_options.StoreDirectory} has data up to entry {applied}: "
                 + $"entries of the log are lost at the end of {log.LastSegment}; "
-                + (members.Members.Count == 1 ? Remedies.RecoverAlone : Remedies.Rejoin)
+                + remedy
         );
     }
 }

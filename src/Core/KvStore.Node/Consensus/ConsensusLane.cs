@@ -79,7 +79,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         _transfer = new LeadershipTransfer(options, raft, _self);
         _preferred = new PreferredLeader(options, raft, platform.Network, store);
         _retention = new LogRetention(options, raft, _self, store, outboxes.Log);
-        _publisher = new MemberPublisher(options, _self, store, raft.LastIndex);
+        _publisher = new MemberPublisher(options, _self, store, platform.Damage, raft.LastIndex);
         _suspension = platform.Files.Exists(options.DiffersMarker) ? Suspension.ForOtherData : null;
     }
 

@@ -11,7 +11,13 @@ namespace KvStore.Node;
 /// also sets the cluster version if it has changed. If the member has no digest of what it applied, its attributes
 /// restart the digest of all members. Owned by the Consensus lane.
 /// </summary>
-internal sealed class MemberPublisher(NodeOptions options, MemberId self, PublishedStore store, LogIndex lastAtStart)
+internal sealed class MemberPublisher(
+    NodeOptions options,
+    MemberId self,
+    PublishedStore store,
+    KnownDamage damage,
+    LogIndex lastAtStart
+)
 {
     private readonly NodeOptions _options = options;
     private readonly MemberId _self = self;
@@ -32,17 +38,18 @@ internal sealed class MemberPublisher(NodeOptions options, MemberId self, Publis
         if (cluster.Members.Find(_self) is not { } member)
             return null;
         var isAsConfigured = IsAsConfigured(member);
-        var hasDigest = !store.Applied.Digest.IsEmpty;
+        // With a damaged store, each restart of the digest may fail again.
+        var needsDigest = store.Applied.Digest.IsEmpty && damage.Cause is null;
         // Once done, stay done, even if a snapshot from an older release later leaves this member without a digest.
-        IsDone = isAsConfigured && cluster.Version.Length > 0 && (hasDigest || IsDone);
+        IsDone = isAsConfigured && cluster.Version.Length > 0 && (!needsDigest || IsDone);
         if (raft.Leader.IsNone)
             return null;
         var wanted = cluster.DowngradeTarget.Length > 0 ? cluster.DowngradeTarget : _options.ServerVersion;
         if (raft.Role == RaftRole.Leader && cluster.Version != wanted && IsDue(ref _versionAgain, now))
             return VersionCommand(wanted).ToByteArray();
-        var publishes = hasDigest ? !isAsConfigured : MayRestartDigest(raft);
+        var publishes = needsDigest ? MayRestartDigest(raft) : !isAsConfigured;
         return publishes && IsDue(ref _attributesAgain, now)
-            ? AttributesCommand(restartsDigest: !hasDigest).ToByteArray()
+            ? AttributesCommand(restartsDigest: needsDigest).ToByteArray()
             : null;
     }
 

@@ -15,30 +15,37 @@ public sealed class KnownDamage
     private Finding? _finding;
     private bool _needsCheck;
 
-    /// <summary>Called when a store turns out to be damaged, on the thread that has noticed it.</summary>
+    /// <summary>
+    /// Called when <see cref="NeedsRepair"/> becomes true, on the thread that has noticed the damage.
+    /// </summary>
     public Action? OnFound
     {
         get => Volatile.Read(ref field);
         set => Interlocked.Exchange(ref field, value);
     }
 
-    /// <summary>The first failure of the member's present store, or null if no damage is known.</summary>
-    public string? Cause =>
-        Volatile.Read(ref _finding) is { } finding && finding.Store == _owner!.Catalog.Current ? finding.Cause : null;
+    /// <summary>A failure of the member's present store, or null if no damage is known.</summary>
+    public string? Cause => Present?.Cause;
+
+    /// <summary>False after a single error of the disk, which may pass, until the scrub has failed, too.</summary>
+    public bool NeedsRepair => Present is { IsCertain: true };
 
     /// <summary>True if a read has failed, and the scrub has not yet begun to look for the cause.</summary>
     internal bool NeedsCheck => Volatile.Read(ref _needsCheck);
+
+    private Finding? Present =>
+        Volatile.Read(ref _finding) is { } finding && finding.Store == _owner!.Catalog.Current ? finding : null;
 
     /// <summary>The stores call this before their reader gets the exception.</summary>
     public void OnReadFailed(string directory, StorageException failed)
     {
         // A start has no catalog yet, and reports its own failure.
-        if (_owner is not { } owner || !failed.MayBeDamage || Cause is not null)
+        if (_owner is not { } owner || !failed.MayBeDamage)
             return;
         // A copy may share its files with the member's store, so only a check shows whether that store is sound.
         if (directory == owner.Catalog.Current)
-            Record(directory, failed);
-        else
+            Record(directory, failed, isOfScrub: false);
+        else if (Cause is null)
             owner.Trace.Emit(new TraceEvent(TraceKind.StoreCopyUnreadable, Detail: failed.Message));
         Volatile.Write(ref _needsCheck, true);
     }
@@ -61,17 +68,21 @@ public sealed class KnownDamage
 
     internal bool TryBeginCheck() => Interlocked.Exchange(ref _needsCheck, false);
 
-    internal void Record(string store, StorageException failed)
+    internal void Record(string store, StorageException failed, bool isOfScrub)
     {
         var earlier = Volatile.Read(ref _finding);
-        if (earlier?.Store == store)
+        var isRepeated = earlier?.Store == store;
+        var isCertain = failed.Failure != StorageFailure.Io || (isOfScrub && isRepeated);
+        if (isRepeated && (earlier!.IsCertain || !isCertain))
             return;
         // Many threads may meet the same damage. Only the first one reports it.
-        var found = new Finding(store, failed.Message);
+        var found = new Finding(store, failed.Message, isCertain);
         if (!ReferenceEquals(Interlocked.CompareExchange(ref _finding, found, earlier), earlier))
             return;
-        _owner!.Trace.Emit(new TraceEvent(TraceKind.StoreDamaged, Detail: failed.Message));
-        OnFound?.Invoke();
+        if (!isRepeated)
+            _owner!.Trace.Emit(new TraceEvent(TraceKind.StoreDamaged, Detail: failed.Message));
+        if (isCertain)
+            OnFound?.Invoke();
     }
 
     /// <summary>Forgets a failure that has passed, such as an error of a network volume.</summary>
@@ -79,5 +90,5 @@ public sealed class KnownDamage
 
     private sealed record Owner(StoreCatalog Catalog, ITraceSink Trace);
 
-    private sealed record Finding(string Store, string Cause);
+    private sealed record Finding(string Store, string Cause, bool IsCertain);
 }

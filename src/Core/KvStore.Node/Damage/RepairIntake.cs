@@ -27,7 +27,9 @@ internal sealed class RepairIntake(NodeOptions options, RepairRoom room, StoreCa
     public bool HoldsLog => _repair is { Stage: not RepairStage.Failed };
 
     /// <param name="repair">The repair, whose donor is about to be asked.</param>
-    /// <param name="logStart">The log has all entries after this index, and keeps them during the repair.</param>
+    /// <param name="logStart">
+    /// The log has all entries after this index, and keeps them during the repair. It may have earlier ones, too.
+    /// </param>
     /// <param name="now">The time on the clock of transfers.</param>
     public void Expect(StoreRepair repair, LogIndex logStart, Instant now)
     {

@@ -42,7 +42,9 @@ public sealed class RepairRecord(IFileSystem files, NodeOptions options, Func<Da
         }
     }
 
-    /// <summary>Reads the file, which the operator may have removed. Returns why no repair may begin, or null.</summary>
+    /// <summary>
+    /// Reads the file, which the operator may have removed. Returns why no repair may begin, or null.
+    /// </summary>
     public string? Refusal()
     {
         Load();
@@ -51,7 +53,9 @@ public sealed class RepairRecord(IFileSystem files, NodeOptions options, Func<Da
             : $"this disk has needed {RepairsMax} repairs within a week; replace it, or delete {Path} to allow more";
     }
 
-    /// <summary>Call this before the store is installed, so that an installation that keeps failing counts, too.</summary>
+    /// <summary>
+    /// Call this before the store is installed, so that an installation that keeps failing counts, too.
+    /// </summary>
     public void Add()
     {
         _times = [.. Recent(), wallClock().ToUnixTimeSeconds()];

@@ -24,9 +24,9 @@ internal sealed class RepairRoom(NodeOptions options, IFileSystem files, StoreCa
         RemoveDamagedUnlessRoomFor(storeBytes);
         var needed = storeBytes + ReserveBytes;
         var free = FreeBytes;
-        return free < needed
-            ? $"{options.StoreDirectory} has no room for a second store: it needs {needed} bytes, {free} are free"
-            : null;
+        if (free < needed)
+            return $"{options.StoreDirectory} has no room for a second store: it needs {needed} bytes, {free} are free";
+        return IsUsedUp ? $"{options.WalDirectory} needs {ReserveBytes} free bytes for the log during a repair" : null;
     }
 
     /// <summary>

@@ -40,6 +40,14 @@ public sealed class StoreRepair(MemberId donor, RepairCause cause, ulong history
     /// <summary>Why the repair has failed; empty in all other stages.</summary>
     public string Problem => Volatile.Read(ref _progress).Problem;
 
+    /// <summary>
+    /// True if this member's disk could not take the store, or has damaged it. That counts as a repair.
+    /// </summary>
+    public bool IsSpoiledByDisk => Volatile.Read(ref _progress).IsSpoiledByDisk;
+
+    /// <summary>The path of the received store; empty in all other stages.</summary>
+    internal string ReceivedPath => Volatile.Read(ref _progress).Path;
+
     /// <summary>Ends the repair, unless the donor has begun to send.</summary>
     public void GiveUp(string problem) => TryLeaveExpected(new Progress(RepairStage.Failed) { Problem = problem });
 
@@ -54,7 +62,7 @@ public sealed class StoreRepair(MemberId donor, RepairCause cause, ulong history
     public bool TryInstall(IFileSystem files, IOrderedStoreProvider stores, NodeOptions options, out string oldStore)
     {
         Check.That(Stage == RepairStage.Received, "only a complete store replaces the member's");
-        var path = _progress.Path;
+        var path = ReceivedPath;
         var opened = OpenedLog.Read(files, options, NoTrace.Instance, WriteAheadLog.Hold(files, options.WalDirectory));
         using var log = opened.Log;
         var found = opened.Recovered;
@@ -92,8 +100,11 @@ public sealed class StoreRepair(MemberId donor, RepairCause cause, ulong history
     internal void OnReceived(string path) =>
         Volatile.Write(ref _progress, new Progress(RepairStage.Received) { Path = path });
 
-    internal void Fail(string problem) =>
-        Volatile.Write(ref _progress, new Progress(RepairStage.Failed) { Problem = problem });
+    internal void Fail(string problem, bool isSpoiledByDisk = false) =>
+        Volatile.Write(
+            ref _progress,
+            new Progress(RepairStage.Failed) { Problem = problem, IsSpoiledByDisk = isSpoiledByDisk }
+        );
 
     private bool TryLeaveExpected(Progress next) =>
         ReferenceEquals(Interlocked.CompareExchange(ref _progress, next, _expected), _expected);
@@ -133,6 +144,8 @@ public sealed class StoreRepair(MemberId donor, RepairCause cause, ulong history
         public string Path { get; init; } = "";
 
         public string Problem { get; init; } = "";
+
+        public bool IsSpoiledByDisk { get; init; }
     }
 }
 

@@ -40,7 +40,7 @@ internal sealed class StoreScrub(NodeOptions options, IFileSystem files, KnownDa
 
     public void OnTick(OpenStore store, Instant now)
     {
-        if (damage.TryBeginCheck())
+        if (!_isQuick && damage.TryBeginCheck())
             BeginQuickPass(now);
         _due ??= options.ScrubInterval is null ? _never : now + PauseFor(store);
         if (now < _due)
@@ -54,7 +54,7 @@ internal sealed class StoreScrub(NodeOptions options, IFileSystem files, KnownDa
         catch (StorageException failed)
         {
             if (failed.MayBeDamage)
-                damage.Record(store.Path, failed);
+                damage.Record(store.Path, failed, isOfScrub: true);
             _due = now + _pauseMax;
             return;
         }

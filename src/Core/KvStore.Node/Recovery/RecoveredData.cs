@@ -48,9 +48,6 @@ public sealed class RecoveredData : IDisposable
         }
     }
 
-    /// <summary>Says how the log has lost its end. Null if the log is complete.</summary>
-    public string? LostLogEnd => _restored.LostEnd;
-
     /// <summary>The first failed read of the store. Null if the store is sound.</summary>
     public string? Damage { get; private set; }
 

@@ -67,7 +67,7 @@ public sealed class RecoverySource(IFileSystem files, NodeOptions options)
             using var store = OpenForReading(path);
             return store is null ? null : DamagedTables.Find(store, OnStep).First;
         }
-        catch (StorageException failed) when (DamagedTables.IsDamage(failed))
+        catch (StorageException failed) when (failed.MayBeDamage)
         {
             return failed;
         }
@@ -79,7 +79,7 @@ public sealed class RecoverySource(IFileSystem files, NodeOptions options)
         {
             return OpenIncomplete(path);
         }
-        catch (StorageException failed) when (DamagedTables.IsDamage(failed))
+        catch (StorageException failed) when (failed.MayBeDamage)
         {
             return null;
         }
@@ -96,7 +96,7 @@ public sealed class RecoverySource(IFileSystem files, NodeOptions options)
         {
             data = Replay(_ => empty, changes: null);
         }
-        catch (StorageException failed) when (DamagedTables.IsDamage(failed))
+        catch (StorageException failed) when (failed.MayBeDamage)
         {
             return null;
         }
@@ -124,7 +124,7 @@ public sealed class RecoverySource(IFileSystem files, NodeOptions options)
         {
             return damaged is null ? LogIndex.Zero : MetaRecords.ReadConsistent(damaged).Index;
         }
-        catch (StorageException failed) when (DamagedTables.IsDamage(failed))
+        catch (StorageException failed) when (failed.MayBeDamage)
         {
             return LogIndex.Zero;
         }

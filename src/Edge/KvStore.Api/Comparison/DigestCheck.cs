@@ -23,6 +23,20 @@ public sealed class DigestCheck(IKvNode node, MemberComparison comparison, TimeP
     /// </summary>
     public Action<MemberId, DigestVerdict>? OnChanged { get; set; }
 
+    /// <summary>
+    /// True if the voters whose digests differ from this member's are at least half of those compared.
+    /// </summary>
+    public bool LacksMajority
+    {
+        get
+        {
+            var verdicts = _verdicts;
+            var differing = verdicts.Values.Count(static verdict => verdict.Differs);
+            var agreeingWithSelf = 1 + verdicts.Count - differing;
+            return differing >= agreeingWithSelf;
+        }
+    }
+
     public async Task RunAsync(CancellationToken stopping)
     {
         using var timer = new PeriodicTimer(_interval, time);

@@ -203,7 +203,7 @@ public static class MetricTable
         new("kvstore_store_files_size_in_bytes", Gauge, "Disk space of the database files, after compression. Defragment makes it as small as possible."),
         new("kvstore_store_dead_bytes", Gauge, "The part of the database files that compacted values still take. It is counted anew in the first minutes after a start, and is 0 in the unified layout."),
         new("kvstore_store_damaged", Gauge, "Whether the member knows of damage in its store. It returns to 0 when the store is repaired."),
-        new("kvstore_store_recent_repairs", Gauge, "How often the member has replaced a damaged store with a peer's in the last seven days. At 3, it makes no further repair."),
+        new("kvstore_store_recent_repairs", Gauge, "How often the member's store has needed a repair in the last seven days. At 3, it makes no further repair."),
         new("kvstore_store_scrubs_total", Counter, "Passes of the scrub that have read the whole store from the disk without a failure."),
         new("kvstore_store_layout", Gauge, "Always 1. The label `layout` is split or unified."),
         new("kvstore_store_cleanings_total", Counter, "Rewrites of files that remove compacted values or join small files, by `result`: done, failed, or postponed because the disk has no room."),

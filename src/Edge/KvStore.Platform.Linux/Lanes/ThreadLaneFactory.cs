@@ -31,7 +31,7 @@ public sealed class ThreadLaneFactory : ILaneFactory, IDisposable
     private int _started;
     private volatile bool _isEnding;
 
-    /// <param name="onFatal">Gets the lane's name and the exception that ended it. Must stop the process.</param>
+    /// <param name="onFatal">Gets the lane's name and the exception that ended it. Must stop the member.</param>
     /// <param name="briefRun">
     /// A sender may run a parked lane if the lane's last batch (with <see cref="LaneRunPolicy.AnyPoster"/>, one of the
     /// last two) took at most this long. Otherwise the sender wakes the lane's thread. Default: 50 µs, or 1 ms for

@@ -81,10 +81,6 @@ internal static class MemberRecoverCommand
             using var data = call.Progress.While(() => Open(source), static () => "reading the member's keys and log");
             var identity = TryReadIdentity(files, given);
             call.Errors.Write(GoText.Of(Describe(data, identity)));
-            if (data.LostEnd is { } lostEnd)
-                call.Errors.Write(
-                    GoText.Of($"warning: {lostEnd}; prefer another member, which may have later writes\n")
-                );
             if (File.Exists(given.DiffersMarker))
                 call.Errors.Write(
                     "warning: the leader found that this member's data differs from the voters', so it may be wrong; prefer another member or a backup\n"

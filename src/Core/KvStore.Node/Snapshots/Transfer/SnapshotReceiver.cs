@@ -58,7 +58,7 @@ internal sealed class SnapshotReceiver(
             // Only the incoming store is affected, so the leader may try again.
             if (_incoming is null)
                 trace.Emit(new TraceEvent(TraceKind.SnapshotReceiveFinished, Detail: failed.Message));
-            Abandon(failed.Message);
+            Abandon(failed.Message, isSpoiledByDisk: failed.MayBeDamage);
             Refuse(from, part.Id, CatchUpProblem.Refused);
         }
     }
@@ -236,7 +236,7 @@ internal sealed class SnapshotReceiver(
                 : new SnapshotPart.Refused(id)
         );
 
-    private void Abandon(string reason)
+    private void Abandon(string reason, bool isSpoiledByDisk = false)
     {
         if (_incoming is not { } incoming)
             return;
@@ -244,7 +244,7 @@ internal sealed class SnapshotReceiver(
         incoming.Dispose();
         incoming.Store.Dispose();
         catalog.Discard(incoming.Path);
-        incoming.Repair?.Fail(reason);
+        incoming.Repair?.Fail(reason, isSpoiledByDisk);
         trace.Emit(
             new TraceEvent(
                 TraceKind.SnapshotReceiveFinished,

@@ -33,7 +33,7 @@ internal static class DamageChecks
                 Ailment.DiskDamagesStores,
                 isAtLimit ? Severity.Critical : Severity.Notice,
                 name,
-                $"it has replaced a damaged store {(repairs == 1 ? "once" : $"{Amounts.Count(repairs)} times")} in the last week.",
+                $"its store has needed a repair {(repairs == 1 ? "once" : $"{Amounts.Count(repairs)} times")} in the last week.",
                 isAtLimit
                     ? "It makes no further repair. Replace its disk, or the member."
                     : "Check its disk, with `dmesg` and the state of its volumes."
