@@ -186,6 +186,8 @@ public sealed class ThreadPoolGuard : IDisposable
     private void StartReserve(int added)
     {
         var wanted = _ownWorkers + Step;
+        if (!CanStartThreads(wanted - ThreadPool.ThreadCount))
+            return;
         // The event is not disposed, because a work item may begin late. It holds no handle.
         var allStarted = new ManualResetEventSlim(initialState: false, spinCount: 0);
         ThreadPool.SetMinThreads(Math.Max(wanted, _ownWorkers + added), _ports);
@@ -201,6 +203,33 @@ public sealed class ThreadPoolGuard : IDisposable
             if (ThreadPool.ThreadCount >= wanted)
                 allStarted.Set();
             allStarted.Wait();
+        }
+    }
+
+    /// <summary>Tries the system's limit of tasks with plain threads, whose refusal does not end the process.</summary>
+    private static bool CanStartThreads(int count)
+    {
+        using var release = new ManualResetEventSlim(initialState: false, spinCount: 0);
+        var started = new List<Thread>();
+        try
+        {
+            while (started.Count < count)
+            {
+                var thread = new Thread(() => release.Wait()) { IsBackground = true };
+                thread.Start();
+                started.Add(thread);
+            }
+
+            return true;
+        }
+        catch (OutOfMemoryException)
+        {
+            return false;
+        }
+        finally
+        {
+            release.Set();
+            started.ForEach(static thread => thread.Join());
         }
     }
 

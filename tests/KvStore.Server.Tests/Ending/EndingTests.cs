@@ -61,6 +61,19 @@ public sealed class EndingTests : IDisposable
     }
 
     [Fact(Skip = NeedsNative, SkipUnless = nameof(IsNative))]
+    public async Task NativeFault_WhoseStackCannotBeUnwound_IsNotTakenForAKill()
+    {
+        using var faults = await FaultInjector.CreateAsync();
+        using var faulty = _member.In(faults.Environment);
+        await StartAsync(faulty);
+
+        faults.Order(Fault.BadJump, "ticks");
+        await faulty.Process.WaitForExitAsync(Timeouts.Usual);
+
+        (await StartAndReadLastRunAsync("crashed", unexpectedEnds: 1)).Should().Contain("fault at 0xbad");
+    }
+
+    [Fact(Skip = NeedsNative, SkipUnless = nameof(IsNative))]
     public async Task FatalSignal_WhileTheDiskHangs_EndsTheProcess()
     {
         using var disk = await HangingDisk.CreateAsync();

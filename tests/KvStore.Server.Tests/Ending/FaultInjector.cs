@@ -37,6 +37,7 @@ internal sealed class FaultInjector : IDisposable
             int error = errno;
             prctl(PR_GET_NAME, thread);
             if (is_ordered("BadAddress", thread)) *(volatile int *)0xbad = 1;
+            if (is_ordered("BadJump", thread)) ((void (*)(void))0xbad)();
             if (is_ordered("Abort", thread)) abort();
             if (is_ordered("StackOverflow", thread)) recurse(thread);
             errno = error;
@@ -87,6 +88,7 @@ internal sealed class FaultInjector : IDisposable
 public enum Fault
 {
     BadAddress,
+    BadJump,
     Abort,
     StackOverflow,
 }

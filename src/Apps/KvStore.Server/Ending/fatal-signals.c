@@ -88,12 +88,14 @@ static void on_fatal_signal(int number, siginfo_t *cause, void *context) {
     /* Standard error may be a full pipe, which must not keep the report from the file. */
     struct pollfd errors = {STDERR_FILENO, POLLOUT};
     int outputs[] = {poll(&errors, 1, 0) > 0 ? STDERR_FILENO : -1, record_file};
-    for (int i = 0; i < 2; i++) {
-        if (outputs[i] == record_file) lseek(record_file, record_offset, SEEK_SET);
-        if (write(outputs[i], line, end - line) < 0) continue;
-        void *frames[FRAMES_MAX];
-        backtrace_symbols_fd(frames, backtrace(frames, FRAMES_MAX), outputs[i]);
-    }
+    lseek(record_file, record_offset, SEEK_SET);
+    for (int i = 0; i < 2; i++)
+        if (write(outputs[i], line, end - line) < 0) outputs[i] = -1;
+
+    /* Unwind last: after a jump to a bad address, the unwinder faults too, and the kernel ends the process. */
+    void *frames[FRAMES_MAX];
+    int count = backtrace(frames, FRAMES_MAX);
+    for (int i = 0; i < 2; i++) backtrace_symbols_fd(frames, count, outputs[i]);
     end_process(number);
 }
 

@@ -47,22 +47,27 @@ internal sealed class PeriodicMaintenance(
         services.Digests.OnChanged = LogDigests;
         jobs.Start("digest-check", services.Digests.RunAsync, stopping);
         if (settings.RetainedTime > TimeSpan.Zero)
-            jobs.Start("auto-compaction", CompactByTimeAsync, stopping);
+            jobs.Start("auto-compaction", CompactionByTime(), stopping);
         if (settings.RetainedRevisions > 0)
-            jobs.Start("auto-compaction", CompactByRevisionAsync, stopping);
+            jobs.Start("auto-compaction", CompactionByRevision(), stopping);
         if (settings.CheckInterval > TimeSpan.Zero)
             jobs.Start("corruption-check", CheckAllAsync, stopping);
         if (settings.CompactionCheckInterval > TimeSpan.Zero)
             jobs.Start("compaction-check", CheckCompactionsAsync, stopping);
     }
 
-    private Task CompactByTimeAsync(CancellationToken stopping) =>
-        Compaction(CompactionLog.ByTime(logger, settings.RetainedTime))
-            .RunAsync(now => CompactionSchedule.ByTime(settings.RetainedTime, now), stopping);
+    private Func<CancellationToken, Task> CompactionByTime()
+    {
+        var compaction = Compaction(CompactionLog.ByTime(logger, settings.RetainedTime));
+        return stopping => compaction.RunAsync(now => CompactionSchedule.ByTime(settings.RetainedTime, now), stopping);
+    }
 
-    private Task CompactByRevisionAsync(CancellationToken stopping) =>
-        Compaction(CompactionLog.ByRevision(logger, settings.RetainedRevisions))
-            .RunAsync(_ => CompactionSchedule.ByRevision(settings.RetainedRevisions), stopping);
+    private Func<CancellationToken, Task> CompactionByRevision()
+    {
+        var compaction = Compaction(CompactionLog.ByRevision(logger, settings.RetainedRevisions));
+        return stopping =>
+            compaction.RunAsync(_ => CompactionSchedule.ByRevision(settings.RetainedRevisions), stopping);
+    }
 
     private Task CheckAllAsync(CancellationToken stopping) =>
         _check.RunAsync(settings.CheckInterval, ofCompactions: false, stopping);

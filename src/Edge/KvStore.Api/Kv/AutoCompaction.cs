@@ -12,21 +12,26 @@ namespace KvStore.Api;
 /// </summary>
 public sealed class AutoCompaction(IKvNode node, NodeCalls calls, ApiOptions options)
 {
+    private readonly long _created = options.Time.GetTimestamp();
+    private CompactionSchedule? _schedule;
+
     /// <summary>Called after each compaction, with its revision and duration.</summary>
     public Action<Revision, TimeSpan>? OnCompacted { get; init; }
 
+    /// <summary>A run after a failure continues the schedule, or it would first wait for a whole period.</summary>
     public async Task RunAsync(Func<TimeSpan, CompactionSchedule> begin, CancellationToken stopping)
     {
-        var started = options.Time.GetTimestamp();
-        var schedule = begin(TimeSpan.Zero);
+        var isFirstRun = _schedule is null;
+        var schedule = _schedule ??= begin(TimeSpan.Zero);
         using var timer = new PeriodicTimer(schedule.Interval, options.Time);
         try
         {
             // Gives the schedule its first sample of the revision.
-            schedule.Due(TimeSpan.Zero, Current(), isLeader: false);
+            if (isFirstRun)
+                schedule.Due(TimeSpan.Zero, Current(), isLeader: false);
             while (await timer.WaitForNextTickAsync(stopping).ConfigureAwait(false))
             {
-                var now = options.Time.GetElapsedTime(started);
+                var now = options.Time.GetElapsedTime(_created);
                 if (schedule.Due(now, Current(), node.Status.IsLeader) is { } revision)
                     await CompactAsync(schedule, revision, now).WaitAsync(stopping).ConfigureAwait(false);
             }
