@@ -105,6 +105,14 @@ internal sealed class StoreCatalog
         Save();
     }
 
+    /// <summary>Removes the stores that were begun after the current one. Call this only while none is open.</summary>
+    public void RemoveUnadopted()
+    {
+        List<string> unadopted = [.. _discard.Where(name => NumberOf(name) > NumberOf(_current))];
+        foreach (var name in unadopted)
+            Discard(Path(name));
+    }
+
     /// <summary>The path of the catalog file. If it does not exist, no member has ever run here.</summary>
     public static string FileOf(string directory) => directory + "/" + FileName;
 

@@ -102,7 +102,8 @@ public static class KvStoreErrors
     public static EtcdError CopyFailed(string cause) =>
         new(
             GrpcCode.Internal,
-            $"kvstore: this member cannot copy its store to take a snapshot: {cause}; {WithoutCopy}"
+            $"kvstore: this member cannot copy its store to take a snapshot: {cause}; {WithoutCopy}; "
+                + "if the store is damaged, \"kvctl member recover\" saves the keys that can be read"
         );
 
     public static EtcdError NoSpaceForMerge(string cause) =>

@@ -4,6 +4,9 @@ using Microsoft.Win32.SafeHandles;
 namespace KvStore.Platform.Linux.Tests;
 
 /// <summary>Large deleted files are truncated step by step. Files that still have a name are never changed.</summary>
+/// <remarks>These tests run alone, because a process that another test starts briefly shares their open files.</remarks>
+[CollectionDefinition(nameof(SpaceReleaseTests), DisableParallelization = true)]
+[Collection(nameof(SpaceReleaseTests))]
 public sealed class SpaceReleaseTests : IDisposable
 {
     private const long Megabyte = 1 << 20;
@@ -16,24 +19,40 @@ public sealed class SpaceReleaseTests : IDisposable
     public void RemovedFile_IsFreedInSteps()
     {
         using var release = new SpaceRelease([_folder.Path], filesMax: 10);
+        Make("db/1.sst", 20 * Megabyte).Dispose();
+        using var table = Locate("db/1.sst");
+        release.Poll();
+        File.Delete(_folder.Combine("db/1.sst"));
+        release.Poll();
+
+        LengthOf(table).Should().Be(20 * Megabyte);
+        release.Step().Should().BeTrue();
+        LengthOf(table).Should().Be(12 * Megabyte);
+        release.Step().Should().BeTrue();
+        release.Step().Should().BeTrue();
+        LengthOf(table).Should().Be(0);
+        release.Step().Should().BeFalse();
+    }
+
+    [Fact]
+    public void RemovedFile_ThatIsStillOpen_StaysReadable()
+    {
+        using var release = new SpaceRelease([_folder.Path], filesMax: 10);
         using var table = Make("db/1.sst", 20 * Megabyte);
         release.Poll();
         File.Delete(_folder.Combine("db/1.sst"));
         release.Poll();
 
+        release.Step().Should().BeTrue();
+
         RandomAccess.GetLength(table).Should().Be(20 * Megabyte);
-        release.Step().Should().BeTrue();
-        RandomAccess.GetLength(table).Should().Be(12 * Megabyte);
-        release.Step().Should().BeTrue();
-        release.Step().Should().BeTrue();
-        RandomAccess.GetLength(table).Should().Be(0);
-        release.Step().Should().BeFalse();
     }
 
     [Fact]
     public void FilesOfADeletedDirectory_StayReadable()
     {
-        using var table = Make("db/1.sst", 20 * Megabyte);
+        Make("db/1.sst", 20 * Megabyte).Dispose();
+        using var table = Locate("db/1.sst");
         var directory = _folder.Combine("db");
         var pins = new PinnedDirectories();
         pins.Pin(directory);
@@ -43,7 +62,7 @@ public sealed class SpaceReleaseTests : IDisposable
         release.Poll();
 
         release.Step().Should().BeTrue();
-        RandomAccess.GetLength(table).Should().Be(20 * Megabyte);
+        LengthOf(table).Should().Be(20 * Megabyte);
     }
 
     [Fact]
@@ -177,6 +196,19 @@ public sealed class SpaceReleaseTests : IDisposable
         );
         RandomAccess.SetLength(file, length);
         return file;
+    }
+
+    /// <summary>Returns a descriptor that follows the file beyond its removal, but does not hold it open.</summary>
+    private SafeFileHandle Locate(string name)
+    {
+        const int OpenPath = 0x200000;
+        return new SafeFileHandle(Libc.Open(_folder.Combine(name), OpenPath, 0), ownsHandle: true);
+    }
+
+    private static long LengthOf(SafeFileHandle located)
+    {
+        using var file = File.OpenHandle($"/proc/self/fd/{located.DangerousGetHandle()}");
+        return RandomAccess.GetLength(file);
     }
 
     private static void Link(string from, string to)

@@ -60,6 +60,28 @@ public sealed class RepairFromPeerTests
     }
 
     [Fact]
+    public async Task Store_OfAnInterruptedRepair_IsRemovedBeforeTheNextTransfer()
+    {
+        using var disk = await HangingDisk.CreateAsync();
+        using var cluster = await StartAsync(members: 3);
+        await cluster.Members[0].TerminateAsync();
+        var member = cluster.Substitute(cluster.Members[0].In(disk.Environment));
+        var stores = Path.GetDirectoryName(StoreOf(cluster, member))!;
+        File.Delete(TableOf(cluster, member, DamagedKey));
+        // A repair is recorded after its transfer, and before its store is installed.
+        disk.Hang(DiskCall.Write, "repairs");
+
+        foreach (var received in new[] { "db-1", "db-2" })
+        {
+            member.Start();
+            await Until.TrueAsync(() => File.Exists(Path.Combine(stores, received, "CURRENT")), Timeouts.Longer);
+            await member.KillAsync();
+        }
+
+        Directory.GetDirectories(stores).Select(Path.GetFileName).Should().BeEquivalentTo("db-0", "db-2");
+    }
+
+    [Fact]
     public async Task Entry_ThatNeedsADamagedValue_StopsTheMemberUntilItHasASoundStore()
     {
         using var cluster = await StartAsync(members: 3, NoScrub);

@@ -23,6 +23,7 @@ public sealed class StorelessNode : IRepairTarget, ILaneHandler<Action>, IDispos
     private readonly NodeStatus _status;
     private readonly IdentityRecord _record;
     private readonly PeerCodec _codec;
+    private readonly StoreCatalog _catalog;
     private readonly RepairIntake _repairs;
     private readonly SnapshotReceiver _receiver;
     private readonly ILane<Action> _lane;
@@ -44,14 +45,14 @@ public sealed class StorelessNode : IRepairTarget, ILaneHandler<Action>, IDispos
         Introduction = new Handshakes(_record).Introduce(_status);
         _codec = new PeerCodec(Cluster, Self);
 
-        var catalog = StoreCatalog.Open(platform.Files, platform.Stores, options.StoreDirectory);
-        catalog.Trace = platform.Trace;
-        _repairs = new RepairIntake(options, new RepairRoom(options, platform.Files, catalog), catalog);
+        _catalog = StoreCatalog.Open(platform.Files, platform.Stores, options.StoreDirectory);
+        _catalog.Trace = platform.Trace;
+        _repairs = new RepairIntake(options, new RepairRoom(options, platform.Files, _catalog), _catalog);
         _receiver = new SnapshotReceiver(
             options,
             new SnapshotRoom(options, Self, platform.Files, new Vitals(options)),
             _repairs,
-            catalog,
+            _catalog,
             new PeerSender(_codec, platform.Network),
             new Outbox<ConsensusMessage>(),
             platform.Trace
@@ -104,7 +105,7 @@ public sealed class StorelessNode : IRepairTarget, ILaneHandler<Action>, IDispos
 
     public void Expect(StoreRepair repair)
     {
-        if (!_lane.TryPost(() => _repairs.Expect(repair, _logStart, _clock())))
+        if (!_lane.TryPost(() => BeginExpecting(repair)))
             repair.GiveUp(RepairIntake.Busy);
     }
 
@@ -133,6 +134,14 @@ public sealed class StorelessNode : IRepairTarget, ILaneHandler<Action>, IDispos
     {
         _receiver.Dispose();
         _log.Dispose();
+    }
+
+    private void BeginExpecting(StoreRepair repair)
+    {
+        // Only a start with a sound store cleans up, so the stores of interrupted repairs would fill the disk.
+        if (!_repairs.HoldsLog)
+            _catalog.RemoveUnadopted();
+        _repairs.Expect(repair, _logStart, _clock());
     }
 
     private static bool TryReadIdentity(

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
 
 namespace KvStore.Platform.Linux;
@@ -9,8 +10,8 @@ namespace KvStore.Platform.Linux;
 /// 64 MiB (ext4 on a virtual disk), and a merge removes several at once. Does nothing without that option.
 /// </summary>
 /// <remarks>
-/// A reader of a removed file sees it shrink. So use this only for files that are closed before their removal, like the
-/// store's and the log's.
+/// The store and the log close their files before they remove them. A removed file that is still open was deleted by
+/// mistake, and may be the last copy of its keys, so it is never truncated (DAMAGE-2).
 /// </remarks>
 public sealed class SpaceRelease : IDisposable
 {
@@ -126,11 +127,22 @@ public sealed class SpaceRelease : IDisposable
     {
         if (!_removed.TryPeek(out var file))
             return false;
-        // Truncate nothing if a whole directory was deleted by mistake. Its files are still in use, and may be the last
-        // copy of the keys.
-        if (_directories.Any(IsDeleted) || !TryShorten(file))
+        // Some file systems cannot say whether a file is open, so a deleted directory protects its files, too.
+        if (_directories.Any(IsDeleted) || IsOpenElsewhere(file) || !TryShorten(file))
             _removed.Dequeue().Dispose();
         return true;
+    }
+
+    /// <summary>The kernel grants a write lease only to the sole opener of a file (fcntl(2)).</summary>
+    private static bool IsOpenElsewhere(SafeFileHandle file)
+    {
+        const int SetLease = 1024;
+        const int WriteLease = 1;
+        const int NoLease = 2;
+        if (Libc.Control(file, SetLease, WriteLease) != 0)
+            return Marshal.GetLastPInvokeError() == Libc.ErrorTryAgain;
+        _ = Libc.Control(file, SetLease, NoLease);
+        return false;
     }
 
     /// <summary>A pinned directory can still be opened after its deletion, but has no name left.</summary>
