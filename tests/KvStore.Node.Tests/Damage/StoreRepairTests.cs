@@ -134,6 +134,20 @@ public sealed class StoreRepairTests
     }
 
     [Fact]
+    public void Store_BehindASnapshotThatTheLogStillLacks_IsNotInstalled()
+    {
+        var repair = _scene.Fetch();
+        var term = Patient.Status.Term;
+        Patient.Kill();
+        var catalog = StoreCatalog.Open(Patient.Disk, Patient.Stores, _scene.Options.StoreDirectory);
+        catalog.BeginLog(new LogIndex(1000), term);
+
+        repair.TryInstall(Patient.Disk, Patient.Stores, _scene.Options, out _).Should().BeFalse();
+
+        repair.Problem.Should().EndWith("this member's log may lack the entries after that");
+    }
+
+    [Fact]
     public void Repair_WithoutRoomForASecondStore_DoesNotBegin()
     {
         Patient.Disk.CapacityBytes = Patient.Disk.UsedBytes + (3 * _scene.Options.Wal.SegmentBytes);

@@ -188,8 +188,7 @@ public sealed class MemberInspection
         // With --force-new-cluster, the operator accepts lost entries.
         if (isAdopted || _options.ForcesNewCluster)
             return false;
-        var opened = _awaitLog();
-        return last.Index >= opened.Recovered.Start.Index && !opened.Reaches(last.Index, last.Term);
+        return _awaitLog().Lacks(last);
     }
 
     /// <summary>False also if the members cannot be read.</summary>

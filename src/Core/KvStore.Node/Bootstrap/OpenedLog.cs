@@ -53,4 +53,8 @@ internal sealed record OpenedLog(WriteAheadLog Log, WalRecovery Recovered)
             && recovered.HardState.Commit == LogIndex.Zero;
         return isTorn ? recovered with { HardState = default, Entries = [] } : recovered;
     }
+
+    /// <summary>True if the log neither has this entry, nor starts after it.</summary>
+    public bool Lacks((LogIndex Index, Term Term) entry) =>
+        entry.Index >= Recovered.Start.Index && !Reaches(entry.Index, entry.Term);
 }

@@ -65,14 +65,12 @@ public sealed class StoreRepair(MemberId donor, RepairCause cause, ulong history
         var path = ReceivedPath;
         var opened = OpenedLog.Read(files, options, NoTrace.Instance, WriteAheadLog.Hold(files, options.WalDirectory));
         using var log = opened.Log;
-        var found = opened.Recovered;
         (LogIndex Index, Term Term) last;
         using (var store = stores.Open(path))
             last = MetaRecords.ReadConsistent(store);
         var catalog = StoreCatalog.Open(files, stores, options.StoreDirectory);
         oldStore = catalog.Current;
-        var committed = LogIndex.Max(found.HardState.Commit, found.Start.Index);
-        if (MisfitOf(log, committed, last) is { } misfit)
+        if (MisfitOf(opened, catalog, last) is { } misfit)
         {
             Fail(misfit);
             return false;
@@ -110,11 +108,16 @@ public sealed class StoreRepair(MemberId donor, RepairCause cause, ulong history
         ReferenceEquals(Interlocked.CompareExchange(ref _progress, next, _expected), _expected);
 
     /// <summary>Why the log cannot continue a store that ends at this entry, or null if it can.</summary>
-    private static string? MisfitOf(WriteAheadLog log, LogIndex committed, (LogIndex Index, Term Term) last)
+    private static string? MisfitOf(OpenedLog opened, StoreCatalog catalog, (LogIndex Index, Term Term) last)
     {
+        var (log, found) = opened;
+        // A member acknowledges a snapshot before its log moves there. Only the old store then has those entries.
+        if (catalog.LogBegins is { } snapshot && snapshot.Index > last.Index && opened.Lacks(snapshot))
+            return BehindLog(last.Index);
         if (last.Index.Next < log.FirstIndex || !CanRead(log, last.Index.Next))
             return BehindLog(last.Index);
         // Entries that are not committed may differ from the donor's. The start drops those, as after a snapshot.
+        var committed = LogIndex.Max(found.HardState.Commit, found.Start.Index);
         var contradicts =
             last.Index <= committed ? last.Term != log.TermAt(last.Index) : last.Term < log.TermAt(committed);
         return contradicts
