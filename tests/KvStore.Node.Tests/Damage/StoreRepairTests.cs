@@ -3,6 +3,7 @@ using KvStore.Mvcc;
 using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol.Commands;
+using KvStore.Simulation;
 using static KvStore.Node.Tests.DamageScene;
 
 namespace KvStore.Node.Tests;
@@ -101,12 +102,12 @@ public sealed class StoreRepairTests
     }
 
     [Fact]
-    public void Store_ThatTheOwnDiskCannotReadBack_IsBlamedOnThatDisk()
+    public void Store_ThatTheOwnDiskCannotWrite_IsBlamedOnThatDisk()
     {
-        _scene.OnScanStep = member =>
+        Patient.StoreOptions.BeforeCall = static call =>
         {
-            if (member == Patient)
-                throw new StorageException(StorageFailure.Corrupt, "bad block");
+            if (call == StoreCall.Write)
+                throw new StorageException(StorageFailure.Io, "input/output error");
         };
 
         _scene.Fetch().IsSpoiledByDisk.Should().BeTrue();
