@@ -64,12 +64,14 @@ public sealed class DamagedReadTests
 
         ErrorOf(Member.Put("after", "value")).Should().BeNull();
         Member.Node!.Applied.Digest.Should().BeEmpty();
+        // A member asks for a digest only if it has had none since its start, so wait for a flush of the store.
+        _scene.Cluster.Run(TimeSpan.FromMinutes(1));
         Member.Kill();
         Member.Start();
         _scene.Cluster.Run(TimeSpan.FromSeconds(30));
-        var applied = Member.Node!.Applied.Index;
+        var last = Member.Status.LastIndex;
         _scene.Cluster.Run(TimeSpan.FromSeconds(30));
-        Member.Node.Applied.Index.Should().Be(applied);
+        Member.Status.LastIndex.Should().Be(last);
     }
 
     /// <summary>Also checks that the member has noticed the damage, and still takes writes.</summary>
