@@ -103,7 +103,7 @@ public static class KvStoreErrors
         new(
             GrpcCode.Internal,
             $"kvstore: this member cannot copy its store to take a snapshot: {cause}; {WithoutCopy}; "
-                + "if the store is damaged, \"kvctl member recover\" saves the keys that can be read"
+                + "\"kvctl member recover\" saves the readable keys of a damaged store"
         );
 
     public static EtcdError NoSpaceForMerge(string cause) =>

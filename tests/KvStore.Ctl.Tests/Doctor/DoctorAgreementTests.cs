@@ -322,7 +322,7 @@ public sealed class DoctorAgreementTests : IDisposable
 
         await Task.WhenAll(Cluster.Members.Select(static member => member.KillAsync()));
         await StartAsync([.. members.Select(static member => member.With())]);
-        await UntilAsync([], all, $"{Open},LogSyncSlow,StoreWriteSlow,PeersSlow,DiskLow");
+        await UntilAsync(["MemberRestarts"], all, $"{Open},LogSyncSlow,StoreWriteSlow,PeersSlow,DiskLow");
     }
 
     /// <summary>

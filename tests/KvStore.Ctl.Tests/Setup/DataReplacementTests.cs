@@ -97,7 +97,7 @@ public sealed class DataReplacementTests : IDisposable
         await _machine.ShellAsync("rm link disk/data/restoring; mv disk/data/member/snap store");
         (await ChildProcess.RunAsync(Checkout.Server, ["check", "--env-file", _machine.PathOf("member.env")]))
             .Output.Should()
-            .Contain("has a log, but no store");
+            .Contain("the log has entries, but the store is missing");
         await _machine.ShellAsync("mv store disk/data/member/snap");
 
         await _machine.RunAsync(Restore(1000));

@@ -647,7 +647,11 @@ public sealed class WrongDataTests : IDisposable
         await member.Process.WaitForExitAsync(Timeouts.Usual);
         member.Process.ExitCode.Should().Be(0);
         member.Process.Errors.Should().Contain("permanently removed").And.NotContain("opened the member");
-        member.Process.Errors.Should().NotContain("member trust");
+        // The line about the last run quotes that run's refusal.
+        var ofThisRun = member
+            .Process.Errors.Split('\n')
+            .Where(static line => !line.Contains("the last run ended", StringComparison.Ordinal));
+        ofThisRun.Should().NotContainMatch("*member trust*");
     }
 
     private static async Task AssertStopsAsync(ServerProcess member, string reason)
