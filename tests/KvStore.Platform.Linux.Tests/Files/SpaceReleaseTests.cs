@@ -4,7 +4,7 @@ using Microsoft.Win32.SafeHandles;
 namespace KvStore.Platform.Linux.Tests;
 
 /// <summary>Large deleted files are truncated step by step. Files that still have a name are never changed.</summary>
-/// <remarks>These tests run alone, because a process that another test starts briefly shares their open files.</remarks>
+/// <remarks>These tests run alone, because a process that is being started shares their open files.</remarks>
 [CollectionDefinition(nameof(SpaceReleaseTests), DisableParallelization = true)]
 [Collection(nameof(SpaceReleaseTests))]
 public sealed class SpaceReleaseTests : IDisposable
