@@ -175,7 +175,9 @@ public sealed class LogTarget : FuzzTarget
         var name = new SegmentName(1, new LogIndex(1));
         var segment = new List<byte>();
         var previous = 0u;
-        void Close() => fixture.Disk.WriteAll($"{LogFixture.Directory}/{name}", [.. segment, .. new byte[600]]);
+        // A segment is allocated in full, and a shorter one counts as cut.
+        byte[] Unused() => new byte[Math.Max(600, fixture.Options.SegmentBytes - segment.Count)];
+        void Close() => fixture.Disk.WriteAll($"{LogFixture.Directory}/{name}", [.. segment, .. Unused()]);
         foreach (var part in parts)
         {
             if (part is not [var how, .. var payload])
