@@ -113,7 +113,7 @@ public sealed class CatchingUpTests
             leader.Start();
             leader
                 .EndedBecause.Should()
-                .Contain("the store ends at entry 50 of term 1, but in the log that entry has term");
+                .Match("*the store in * ends at entry 50 of term 1, but in the log in * that entry has term 2*");
         }
     }
 
