@@ -10,8 +10,7 @@
   - {name: Guarantees, href: concepts/guarantees.md}
   - {name: KvStore and etcd, href: concepts/etcd.md}
   - {name: What runs on KvStore, href: concepts/software.md}
-  - {name: Memory, href: concepts/memory.md}
-  - {name: Performance, href: concepts/performance.md}
+  - {name: Size a machine, href: concepts/sizing.md}
 - name: Operate
   items:
   - {name: Members, href: operate/members.md}
@@ -62,7 +61,6 @@
   - {name: Numeric limits, href: reference/limits.md}
   - {name: Differences from etcd, href: reference/compatibility.md}
   - {name: Benchmarks, href: reference/benchmarks.md}
-  - {name: Kubernetes' load and overload, href: reference/benchmarks-load.md}
   - {name: Configuration, href: reference/configuration.md}
   - {name: Log lines, href: reference/logs.md}
   - {name: Stalls and stops, href: reference/failures.md}

@@ -12,7 +12,7 @@ namespace KvStore.Server.Tests;
 /// </summary>
 internal sealed class AgingCluster : IDisposable
 {
-    /// <summary>The promise of docs/concepts/performance.md.</summary>
+    /// <summary>The promise of docs/concepts/sizing.md.</summary>
     public const double FilesPerDataMax = 1.5;
 
     private const string User = "root";

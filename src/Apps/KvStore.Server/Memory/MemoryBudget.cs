@@ -1,7 +1,7 @@
 namespace KvStore.Server;
 
 /// <summary>
-/// The memory of a member, and its largest parts, in bytes (docs/concepts/memory.md). <see cref="MemoryShares"/>
+/// The memory of a member, and its largest parts, in bytes (docs/concepts/sizing.md). <see cref="MemoryShares"/>
 /// divides <see cref="WorkBytes"/> further.
 /// </summary>
 internal sealed record MemoryBudget
