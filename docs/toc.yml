@@ -20,13 +20,14 @@
   - {name: Certificates and users, href: operate/security.md}
   - {name: Back up and restore, href: operate/backup.md}
   - {name: Archive, href: operate/archive.md}
+  - {name: Export and import, href: operate/export.md}
   - {name: Monitor, href: operate/monitor.md}
   - {name: The console, href: operate/console.md}
   - {name: Who uses the cluster, href: operate/top.md}
   - {name: Kubernetes' objects, href: operate/decode.md}
   - {name: Audit trail, href: operate/audit.md}
   - {name: Limit a tenant, href: operate/limits.md}
-  - {name: Export and move a tenant, href: operate/tenants.md}
+  - {name: Kubernetes tenants, href: operate/tenants.md}
   - {name: Proxies, href: operate/proxies.md}
   - {name: Take over from etcd, href: operate/takeover.md}
   - {name: Move from or to etcd, href: operate/move.md}

@@ -4,10 +4,12 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>Runs the code blocks of docs/reference/export.md.</summary>
+/// <summary>Runs the code blocks of the guide to export and import, and of its reference page.</summary>
 [Trait("Tier", "e2e")]
 public sealed class ExportPageTests
 {
+    private const string GuidePage = "docs/operate/export.md";
+    private const string ReferencePage = "docs/reference/export.md";
     private const long Gap = 100_000_000;
 
     [Fact]
@@ -23,7 +25,7 @@ public sealed class ExportPageTests
         var staying = await client.Kv.GetAsync("/staying/key");
         (await ImportAsync(member)).Should().Contain("take a new backup");
 
-        var block = Block("gap");
+        var block = Block(ReferencePage, "gap");
         const string Writer = """kvctl() { command kvctl "$@" && command kvctl put late write >&2; }""";
         (await ShellAsync(folder, member, $"{Writer}\n{block}")).ExitCode.Should().Be(1);
         (await ShellAsync(folder, member, block)).ExitCode.Should().Be(0);
@@ -44,7 +46,7 @@ public sealed class ExportPageTests
     }
 
     [Fact]
-    public async Task ConfigurationInGit_MakesThePrefixEqualToTheEditedFile()
+    public async Task Guide_ImportsAndCopiesAnExport_AndMakesThePrefixEqualToTheEditedFile()
     {
         using var folder = new TestFolder();
         using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"));
@@ -53,19 +55,24 @@ public sealed class ExportPageTests
         var commands = $"""
             set -e
             kvctl put /app/colour blue
-            {Block("git-export")}
+            {Block(GuidePage, "export")}
+            kvctl del /app/colour
+            {Block(GuidePage, "import")}
+            test "$(kvctl get /app/colour --print-value-only)" = blue
+            {Block(GuidePage, "copy")}
+            test "$(kvctl get /staging/colour --print-value-only)" = blue
             sed -i s/blue/green/ app.jsonl
             kvctl put /app/stray 1
-            {Block("git-import")}
+            {Block(GuidePage, "restore")}
             kvctl export /app/ | cmp - app.jsonl
             """;
         var result = await ShellAsync(folder, member, commands);
         result.ExitCode.Should().Be(0, result.ToString());
     }
 
-    private static string Block(string name)
+    private static string Block(string path, string name)
     {
-        var page = File.ReadAllText(Path.Combine(Checkout.Root, "docs/reference/export.md"));
+        var page = File.ReadAllText(Path.Combine(Checkout.Root, path));
         return page.Split($"```sh {name}\n")[1].Split("```")[0];
     }
 
