@@ -35,7 +35,7 @@ internal sealed class EdgeRequests(Prng random)
 
     /// <summary>
     /// Generates the next request. A HashKV request never names a revision at which the store was compacted, because
-    /// etcd would return the hash that it cached during that compaction (difference by design 7 in compatibility.md).
+    /// etcd would return the hash that it cached during that compaction (differences 7 and 135 in compatibility.md).
     /// </summary>
     public RandomRequest Next(long revision, IReadOnlySet<long> compactions)
     {
