@@ -19,6 +19,8 @@ internal sealed class CtlException : Exception
 
     /// <summary>The command whose usage is shown before the error, or null.</summary>
     public System.CommandLine.Command? UsageOf { get; init; }
+
+    public static CtlException BadArguments(string text) => new(ExitCode.BadArguments, text);
 }
 
 /// <summary>etcdctl's exit codes (etcd, pkg/cobrautl).</summary>

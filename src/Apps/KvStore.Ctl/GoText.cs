@@ -60,10 +60,7 @@ internal static class GoText
         }
         catch (DecoderFallbackException)
         {
-            throw new CtlException(
-                ExitCode.BadArguments,
-                $"{name} is not valid UTF-8; only keys and values may contain other bytes"
-            );
+            throw CtlException.BadArguments($"{name} is not valid UTF-8; only keys and values may contain other bytes");
         }
     }
 

@@ -101,21 +101,21 @@ internal static class Program
             if (AsksForVersion(words))
                 words = [VersionCommand.Definition.Name];
             var line = CommandLine.Parse(CommandTree.Root, words);
-            if (line.GetValue(CommandLine.Help) || line.CommandResult.Command is not CtlCommand command)
+            if (line.AsksForHelp() || line.CommandResult.Command is not CtlCommand command)
             {
                 Usage.Write(CommandTree.Root, line.CommandResult.Command, environment);
                 return ExitCode.Success;
             }
 
             environment.ListenForSignals(command);
-            var hasFormatFlag = line.IsGiven("--write-out");
+            var hasFormatFlag = line.IsGiven(GlobalFlags.WriteOut);
             // etcdutl reads no environment variables.
             if (ProgramName.Current != ProgramName.OfflineTool)
                 line = Variables.AddTo(line, CommandTree.Root, words, environment.Variables, errors);
             SystemLimits.CheckCommand(line, environment.HostSystem);
             CommandChecks.Check(line, environment.Variables, hasFormatFlag);
             SystemLimits.CheckLibrary(line);
-            var needsCluster = command.NeedsCluster && !command.FileFlags.Any(line.IsGiven);
+            var needsCluster = command.NeedsCluster && !command.FileFlags().Any(line.IsGiven);
             if (SystemAuthorities.AreNeedless(line, needsCluster))
                 environment.HideSystemAuthorities();
             var discovered = needsCluster ? await MeetClusterAsync(line, environment, stopping) : null;
@@ -195,9 +195,9 @@ internal static class Program
     )
     {
         Variables.WarnOfUnknown(environment.Variables, environment.Errors);
-        if (line.GetValue<bool>("--debug"))
+        if (line.Value(GlobalFlags.Debug))
             Variables.Show(line, environment.Errors);
-        if (line.GetRequiredValue<string>("--discovery-srv").Length > 0)
+        if (line.Value(GlobalFlags.DiscoverySrv).Length > 0)
             SystemLimits.CheckDiscovery(environment.HostSystem);
         return await DiscoveredEndpoints.FindAsync(line, environment.Names, environment.Errors, stopping);
     }

@@ -18,14 +18,18 @@ internal static class SystemLimits
     /// <exception cref="CtlException">The command cannot work on this system with these flags.</exception>
     public static void CheckCommand(ParseResult line, HostSystem system)
     {
-        if (system != HostSystem.Linux && LinuxPartOf(line) is { } part)
-            throw Refusal($"`{part}`", system, UseLinux);
+        if (system == HostSystem.Linux || NeedsOf(line) == Needs.Nothing)
+            return;
+        var command = (CtlCommand)line.CommandResult.Command;
+        // The path begins with the name of the program.
+        var name = Usage.PathOf(command).Split(' ', 2)[1];
+        throw Refusal(command.NeedsOnlyWith is { } flag ? $"`{name} {flag()}`" : $"`{name}`", system, UseLinux);
     }
 
     /// <exception cref="CtlException">The command opens a store, and RocksDB's library cannot be loaded.</exception>
     public static void CheckLibrary(ParseResult line)
     {
-        if (LinuxPartOf(line) is { } part && OpensStore(part) && !RocksLibrary.TryLoad(out var failure))
+        if (NeedsOf(line) == Needs.Store && !RocksLibrary.TryLoad(out var failure))
             throw new CtlException(ExitCode.Error, GoText.Of(failure));
     }
 
@@ -53,29 +57,11 @@ internal static class SystemLimits
             ? Refusal($"this command ({GoText.Of(failure.Message.ReplaceLineEndings(" "))})", system, UseLinux)
             : null;
 
-    /// <summary>The words of the command line that need Linux, or null.</summary>
-    private static string? LinuxPartOf(ParseResult line)
+    private static Needs NeedsOf(ParseResult line)
     {
-        // The path begins with the name of the program.
-        var command = Usage.PathOf(line.CommandResult.Command).Split(' ', 2)[1];
-        return command switch
-        {
-            "archive restore" or "snapshot restore" => command,
-            "hashkv" or "migrate" or "takeover finish" => command,
-            "member configure" or "member install" or "member recover" or "member trust" => command,
-            "defrag" or "takeover check" when line.IsGiven(DataDirectory.Flag.Name) => $"{command} --data-dir",
-            _ => null,
-        };
+        var command = (CtlCommand)line.CommandResult.Command;
+        return command.NeedsOnlyWith is { } flag && !line.IsGiven(flag()) ? Needs.Nothing : command.Needs;
     }
-
-    private static bool OpensStore(string part) =>
-        part
-            is "archive restore"
-                or "snapshot restore"
-                or "hashkv"
-                or "migrate"
-                or "member recover"
-                or "defrag --data-dir";
 
     private static CtlException Refusal(string what, HostSystem system, string remedy) =>
         new(

@@ -25,7 +25,7 @@ internal static class KvctlPage
             "Every command accepts these flags. Each is also an environment variable: `--dial-timeout` is `KVCTL_DIAL_TIMEOUT` or `ETCDCTL_DIAL_TIMEOUT`. "
                 + "An attempt to connect has 30 seconds, and a further one starts beside it every 2 seconds. If you give `--dial-timeout`, attempts end after that time."
         );
-        AppendFlags(page, GlobalFlags.All);
+        AppendFlags(page, GlobalFlags.All.Select(static flag => flag.ToOption()));
         foreach (var command in CommandTree.Root.Subcommands)
             AppendCommand(page, command, "##");
         return page.MadeFrom("the commands of CommandTree.cs");
@@ -42,7 +42,7 @@ internal static class KvctlPage
         }
 
         page.Paragraph(Prose(command.Description!));
-        if (HelpTopics.ExampleOf(command) is { } example)
+        if (Usage.ExampleOf(command) is { } example)
             page.Paragraph($"Example: {Code(example)}");
         if (command.Options.Count > 0)
             AppendFlags(page, command.Options);

@@ -68,7 +68,7 @@ public sealed class VariablesTests
     [InlineData("\"a:1\",\"b:2\"", "a:1|b:2")]
     [InlineData("\"\"\r", "127.0.0.1:2379")]
     public void Endpoints_FromAnEnvFile_AreCleaned(string written, string expected) =>
-        string.Join('|', Read("ETCDCTL_ENDPOINTS", written, TextWriter.Null).GetRequiredValue(GlobalFlags.Endpoints))
+        string.Join('|', Read("ETCDCTL_ENDPOINTS", written, TextWriter.Null).Value(GlobalFlags.Endpoints))
             .Should()
             .Be(expected);
 
@@ -117,7 +117,7 @@ public sealed class VariablesTests
     {
         using var errors = new StringWriter();
         var line = Read("ETCDCTL_COMMAND_TIMEOUT", "7", errors);
-        (line.IsGiven("--command-timeout"), GlobalFlags.CommandTimeout(line))
+        (line.IsGiven(GlobalFlags.CommandTimeoutFlag), GlobalFlags.CommandTimeout(line))
             .Should()
             .Be((false, TimeSpan.FromSeconds(5)));
         errors

@@ -30,7 +30,7 @@ public sealed class EveryCommandTests : ServerFixture
             .Except(tried)
             .Select(Usage.PathOf)
             .Should()
-            .BeEmpty("a new command needs a line in commands.txt, and one in SystemLimits if it needs Linux");
+            .BeEmpty("a new command needs a line in commands.txt, and `Needs` if it needs Linux");
     }
 
     [Theory]

@@ -19,7 +19,7 @@ internal sealed class BusyWait(Invocation call)
         // A rate limit always lets a call through in the end, so no timeout applies.
         if (refusal.Failure.IsRateLimit())
             return !PlanWriter.ShouldSplit(refusal);
-        if (call.Line.IsGiven("--command-timeout") && refusal.Waited >= GlobalFlags.CommandTimeout(call.Line))
+        if (call.IsGiven(GlobalFlags.CommandTimeoutFlag) && refusal.Waited >= GlobalFlags.CommandTimeout(call.Line))
             return false;
         if (refusal.Waited >= _silenceMax && Interlocked.Exchange(ref _hasWarned, 1) == 0)
         {

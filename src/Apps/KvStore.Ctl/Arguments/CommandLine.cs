@@ -16,7 +16,7 @@ internal static class CommandLine
         ResponseFileTokenReplacer = null,
     };
 
-    public static Option<bool> Help { get; } = Flag.Boolean("--help", "help for this command", letter: 'h');
+    public static Option Help { get; } = Flag.Boolean("--help", "help for this command", letter: 'h').ToOption();
 
     /// <exception cref="CtlException">A word is invalid. The text is etcdctl's.</exception>
     public static ParseResult Parse(Command root, IReadOnlyList<string> words)
@@ -51,18 +51,24 @@ internal static class CommandLine
     public static List<Option> FlagsOf(Command root, Command command) =>
         command == root ? [.. root.Options] : [.. command.Options, .. root.Options];
 
-    public static bool IsGiven(this ParseResult line, string flag) =>
-        line.GetResult(flag) is OptionResult { Implicit: false };
+    /// <summary>The flag's value. A flag that the line or its command lacks has its default.</summary>
+    public static T Value<T>(this ParseResult line, Flag<T> flag) =>
+        OptionOf(line, flag) is { } option ? line.GetRequiredValue((Option<T>)option) : flag.DefaultValue;
+
+    public static bool IsGiven(this ParseResult line, Flag flag) =>
+        OptionOf(line, flag) is { } option && line.IsGiven(option);
+
+    public static bool IsGiven(this ParseResult line, Option option) => line.GetResult(option) is { Implicit: false };
+
+    public static bool Accepts(this ParseResult line, Flag flag) => OptionOf(line, flag) is not null;
+
+    public static bool AsksForHelp(this ParseResult line) => line.GetValue((Option<bool>)Help);
 
     /// <summary>Finds a command by its name or by a unique prefix, as cobra does.</summary>
     public static Command? FindChild(Command command, string word)
     {
         var found = command.Subcommands.FirstOrDefault(child => child.Name == word);
-        // `top`, `takeover` and `doctor` cannot be shortened, so that `t` means `txn` and `do` means `downgrade`, as in
-        // etcdctl.
-        var shortened = command.Subcommands.Where(static child =>
-            child != TopCommand.Definition && child != TakeoverCommands.Group && child != DoctorCommand.Definition
-        );
+        var shortened = command.Subcommands.Where(static child => child is TreeCommand { MayBeShortened: true });
         if (found is null && word.Length > 0)
         {
             var matches = shortened.Where(child => child.Name.StartsWith(word, StringComparison.Ordinal)).ToList();
@@ -72,6 +78,9 @@ internal static class CommandLine
         (found as CtlCommand)?.Complete();
         return found;
     }
+
+    private static Option? OptionOf(ParseResult line, Flag flag) =>
+        PflagWords.Find(FlagsOf(line.RootCommandResult.Command, line.CommandResult.Command), flag.Name);
 
     /// <summary>
     /// Removes the names of the command and of its groups from the words. Skips flags and their values.

@@ -1,18 +1,10 @@
 namespace KvStore.Ctl;
 
-/// <summary>A command that can be run. Groups of commands are a plain <see cref="Command"/>.</summary>
-internal sealed class CtlCommand : Command
+/// <summary>A command that can be run, with all that the parser, the checks and the help know of it.</summary>
+internal sealed class CtlCommand(string name, string summary, string syntax = "") : TreeCommand(name, summary)
 {
-    /// <summary>
-    /// Guards <see cref="Complete"/>: commands share options, and a process may run several command lines at once.
-    /// </summary>
+    /// <summary>Guards <see cref="Complete"/>, because a process may run several command lines at once.</summary>
     private static readonly Lock _completionLock = new();
-
-    public CtlCommand(string name, string summary, string syntax = "")
-        : base(name, summary)
-    {
-        Syntax = syntax;
-    }
 
     /// <summary>
     /// All words that are neither flags nor commands. Each command checks their number itself, because etcdctl's error
@@ -27,10 +19,34 @@ internal sealed class CtlCommand : Command
         };
 
     /// <summary>The arguments, as the usage line shows them.</summary>
-    public string Syntax { get; }
+    public string Syntax => syntax;
+
+    /// <summary>The words after the command's name in the help's example. Each command that etcdctl lacks has one.</summary>
+    public string? Example { get; init; }
 
     /// <summary>Creates the flags when they are needed, because each run uses only one command.</summary>
-    public Func<IEnumerable<Option>> Flags { private get; init; } = static () => [];
+    public Func<IEnumerable<Flag>> Flags { private get; init; } = static () => [];
+
+    public Effect Effect { get; init; } = Effect.ChangesData;
+
+    /// <summary>
+    /// The formats of `--write-out` that the command may start with. By default, a command that changes data needs a
+    /// format that can print etcd's answers. Other commands leave the refusal to their <see cref="Printer"/>, as in
+    /// etcdctl.
+    /// </summary>
+    public Formats Formats
+    {
+        get => field ?? (Effect == Effect.ChangesData ? Formats.AllButTable : Formats.All);
+        init;
+    }
+
+    /// <summary>Whether the command prints nothing for this line, and so ignores the format.</summary>
+    public Func<ParseResult, bool>? IsSilent { get; init; }
+
+    public Needs Needs { get; init; }
+
+    /// <summary>The flag without which <see cref="Needs"/> does not apply, or null.</summary>
+    public Func<Flag>? NeedsOnlyWith { get; init; }
 
     /// <summary>
     /// Whether `--command-timeout` applies. It does not if the user types the input, or if the command runs until it is
@@ -47,7 +63,10 @@ internal sealed class CtlCommand : Command
     public bool NeedsCluster { get; init; } = true;
 
     /// <summary>The flags that make the command read files instead of connecting to a cluster.</summary>
-    public IReadOnlyList<string> FileFlags { get; init; } = [];
+    public Func<IEnumerable<Flag>> FileFlags { get; init; } = static () => [];
+
+    /// <summary>Replaces the usual rule of <see cref="SystemAuthorities"/>.</summary>
+    public Func<ParseResult, bool>? NeedsSystemAuthorities { get; init; }
 
     /// <summary>Whether the command holds a lock or a leadership, which it must release after a signal.</summary>
     public bool HoldsLock { get; init; }
@@ -62,8 +81,29 @@ internal sealed class CtlCommand : Command
             if (Arguments.Count > 0)
                 return;
             Arguments.Add(Words);
-            foreach (var flag in Flags())
-                Options.Add(flag);
+            foreach (var flag in Flags().OrderBy(static flag => flag.Name, StringComparer.Ordinal))
+                Options.Add(flag.ToOption());
         }
     }
+}
+
+/// <summary>What a command changes. It decides which checks precede the command, and what a failure advises.</summary>
+internal enum Effect
+{
+    /// <summary>The command may change a cluster, or a member's files.</summary>
+    ChangesData,
+
+    /// <summary>The command changes no data, but its settings are checked as strictly: it is a backup or a load.</summary>
+    ReadsMuch,
+    Reads,
+}
+
+/// <summary>What a command needs of the machine.</summary>
+internal enum Needs
+{
+    Nothing,
+    Linux,
+
+    /// <summary>The command opens a store, which takes Linux and RocksDB's library.</summary>
+    Store,
 }

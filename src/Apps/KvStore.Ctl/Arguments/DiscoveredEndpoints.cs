@@ -24,11 +24,9 @@ internal static class DiscoveredEndpoints
         CancellationToken stopping
     )
     {
-        if (flags.GetRequiredValue<string>("--discovery-srv") is not { Length: > 0 } domain)
+        if (flags.Value(GlobalFlags.DiscoverySrv) is not { Length: > 0 } domain)
             return null;
-        var suffix = flags.GetRequiredValue<string>("--discovery-srv-name") is { Length: > 0 } cluster
-            ? "-" + cluster
-            : "";
+        var suffix = flags.Value(GlobalFlags.DiscoverySrvName) is { Length: > 0 } cluster ? "-" + cluster : "";
         var lookup = names();
         var found = new List<string>();
         var problems = new List<string>();
@@ -57,7 +55,7 @@ internal static class DiscoveredEndpoints
 
         if (problems.Count == _services.Length)
             throw new CtlException(ExitCode.Error, "dns lookup errors: " + string.Join(" and ", problems));
-        if (!flags.GetValue<bool>("--insecure-discovery"))
+        if (!flags.Value(GlobalFlags.InsecureDiscovery))
             DropInsecure(found, errors);
         return found.Count > 0 ? [.. found.Select(GoText.Of)] : null;
     }

@@ -14,69 +14,101 @@ internal static class GlobalFlags
     // The default of etcd's client. It is more than a server accepts by default, and less than gRPC's limit of 4 MiB.
     private const int SendBytesDefault = 2 * 1024 * 1024;
 
-    public static Option<string[]> Endpoints { get; } =
-        Flag.TextList("--endpoints", "127.0.0.1:2379", "gRPC endpoints");
-
-    /// <summary>`--hex`, which etcdutl lacks.</summary>
-    public static Option<bool> Hex { get; } = Flag.Boolean("--hex", "print byte strings as hex encoded strings");
-
-    public static IReadOnlyList<Option> All { get; } =
-    [
+    public static Flag<string> AuthJwtToken =>
         Flag.Text(
             "--auth-jwt-token",
             "",
             "JWT token used for authentication (if this option is used, --user and --password should not be set)"
-        ),
-        Flag.Text("--cacert", "", "verify certificates of TLS-enabled secure servers using this CA bundle"),
-        Flag.Text("--cert", "", "identify secure client using this TLS certificate file"),
-        Flag.Duration("--command-timeout", "5s", "timeout for short running command (excluding dial timeout)"),
-        Flag.Boolean("--debug", "enable client-side debug logging"),
-        Flag.Duration("--dial-timeout", "2s", "dial timeout for client connections"),
-        Flag.Text("--discovery-srv", "", "domain name to query for SRV records describing cluster endpoints", 'd'),
-        Flag.Text("--discovery-srv-name", "", "service name to query when using DNS discovery"),
-        Endpoints,
-        Hex,
+        );
+    public static Flag<string> Cacert =>
+        Flag.Text("--cacert", "", "verify certificates of TLS-enabled secure servers using this CA bundle");
+    public static Flag<string> Cert =>
+        Flag.Text("--cert", "", "identify secure client using this TLS certificate file");
+    public static Flag<TimeSpan> CommandTimeoutFlag =>
+        Flag.Duration("--command-timeout", "5s", "timeout for short running command (excluding dial timeout)");
+    public static Flag<bool> Debug => Flag.Boolean("--debug", "enable client-side debug logging");
+    public static Flag<TimeSpan> DialTimeoutFlag =>
+        Flag.Duration("--dial-timeout", "2s", "dial timeout for client connections");
+    public static Flag<string> DiscoverySrv =>
+        Flag.Text("--discovery-srv", "", "domain name to query for SRV records describing cluster endpoints", 'd');
+    public static Flag<string> DiscoverySrvName =>
+        Flag.Text("--discovery-srv-name", "", "service name to query when using DNS discovery");
+    public static Flag<bool> InsecureDiscovery =>
         Flag.Boolean(
             "--insecure-discovery",
             "accept insecure SRV records describing cluster endpoints",
             standard: true
-        ),
+        );
+    public static Flag<bool> InsecureSkipTlsVerify =>
         Flag.Boolean(
             "--insecure-skip-tls-verify",
             "skip server certificate verification (CAUTION: this option should be enabled only for testing purposes)"
-        ),
-        Flag.Boolean("--insecure-transport", "disable transport security for client connections", standard: true),
-        Flag.Duration("--keepalive-time", "2s", "keepalive time for client connections"),
-        Flag.Duration("--keepalive-timeout", "6s", "keepalive timeout for client connections"),
-        Flag.Text("--key", "", "identify secure client using this TLS key file"),
+        );
+    public static Flag<bool> InsecureTransport =>
+        Flag.Boolean("--insecure-transport", "disable transport security for client connections", standard: true);
+    public static Flag<TimeSpan> KeepaliveTime =>
+        Flag.Duration("--keepalive-time", "2s", "keepalive time for client connections");
+    public static Flag<TimeSpan> KeepaliveTimeout =>
+        Flag.Duration("--keepalive-timeout", "6s", "keepalive timeout for client connections");
+    public static Flag<string> Key => Flag.Text("--key", "", "identify secure client using this TLS key file");
+    public static Flag<long> MaxRecvBytes =>
         Flag.Bytes(
             "--max-recv-bytes",
             "0",
             "client-side response receive limit in bytes (if 0, it defaults to \"math.MaxInt32\")"
-        ),
+        );
+    public static Flag<long> MaxRequestBytes =>
         Flag.Bytes(
             "--max-request-bytes",
             "0",
             "client-side request send limit in bytes (if 0, it defaults to 2.0 MiB (2 * 1024 * 1024).)"
-        ),
+        );
+    public static Flag<string> Password =>
         Flag.Text(
             "--password",
             "",
             "password for authentication (if this option is used, --user option shouldn't include password)"
-        ),
-        Flag.Text("--user", "", "username[:password] for authentication (prompt if password is not supplied)"),
+        );
+    public static Flag<string> User =>
+        Flag.Text("--user", "", "username[:password] for authentication (prompt if password is not supplied)");
+    public static Flag<string> WriteOut =>
         Flag.Text(
             "--write-out",
             "simple",
             "set the output format (fields, json, protobuf, simple, table)",
             'w',
-            "fields",
-            "json",
-            "protobuf",
-            "simple",
-            "table"
-        ),
-    ];
+            Formats.All.Names
+        );
+
+    public static Flag<string[]> Endpoints => Flag.TextList("--endpoints", "127.0.0.1:2379", "gRPC endpoints");
+
+    /// <summary>`--hex`, which etcdutl lacks.</summary>
+    public static Flag<bool> Hex => Flag.Boolean("--hex", "print byte strings as hex encoded strings");
+
+    public static IReadOnlyList<Flag> All =>
+        [
+            AuthJwtToken,
+            Cacert,
+            Cert,
+            CommandTimeoutFlag,
+            Debug,
+            DialTimeoutFlag,
+            DiscoverySrv,
+            DiscoverySrvName,
+            Endpoints,
+            Hex,
+            InsecureDiscovery,
+            InsecureSkipTlsVerify,
+            InsecureTransport,
+            KeepaliveTime,
+            KeepaliveTimeout,
+            Key,
+            MaxRecvBytes,
+            MaxRequestBytes,
+            Password,
+            User,
+            WriteOut,
+        ];
 
     /// <summary>
     /// Builds the client options from the flags, which include environment variables. The addresses come from
@@ -97,11 +129,9 @@ internal static class GlobalFlags
             .ToList();
         if (endpoints.Count == 0)
             throw new CtlException(ExitCode.BadConnection, "etcdclient: no available endpoints");
-        var token = flags.GetRequiredValue<string>("--auth-jwt-token") is { Length: > 0 } given
-            ? GoText.ToSecret(given)
-            : null;
-        var givenUser = flags.GetRequiredValue<string>("--user");
-        var givenPassword = flags.GetRequiredValue<string>("--password");
+        var token = flags.Value(AuthJwtToken) is { Length: > 0 } given ? GoText.ToSecret(given) : null;
+        var givenUser = flags.Value(User);
+        var givenPassword = flags.Value(Password);
         var (user, password) = token is null ? Credentials(givenUser, givenPassword, askPassword) : (null, null);
         return new KvClientOptions
         {
@@ -113,16 +143,16 @@ internal static class GlobalFlags
             CallTimeout = CommandTimeout(flags),
             ConnectTimeout = DialTimeout(flags),
             KeepAliveTime =
-                flags.GetValue<TimeSpan>("--keepalive-time") is var time && time <= TimeSpan.Zero ? null
+                flags.Value(KeepaliveTime) is var time && time <= TimeSpan.Zero ? null
                 : time < _keepAliveTimeMin ? _keepAliveTimeMin
                 : time,
             KeepAliveTimeout =
-                flags.GetValue<TimeSpan>("--keepalive-timeout") is var timeout && timeout > TimeSpan.Zero
+                flags.Value(KeepaliveTimeout) is var timeout && timeout > TimeSpan.Zero
                     ? timeout
                     : _keepAliveTimeoutDefault,
-            ReceiveBytesMax = Bytes(flags, "--max-recv-bytes", int.MaxValue),
+            ReceiveBytesMax = Bytes(flags, MaxRecvBytes, int.MaxValue),
             SendBytesMax = SendBytesMax(flags),
-            OnTrace = flags.GetValue<bool>("--debug") ? trace : null,
+            OnTrace = flags.Value(Debug) ? trace : null,
             // etcdctl retries any connection failure until its timeout, and scripts rely on that error text and exit
             // code.
             FailsFast = false,
@@ -130,9 +160,9 @@ internal static class GlobalFlags
     }
 
     public static TlsClientOptions? Tls(ParseResult flags) =>
-        Tls(TlsFlags.Of(flags), flags.GetValue<bool>("--insecure-skip-tls-verify"), VerifiedDomain(flags));
+        Tls(TlsFlags.Of(flags), flags.Value(InsecureSkipTlsVerify), VerifiedDomain(flags));
 
-    public static int SendBytesMax(ParseResult flags) => Bytes(flags, "--max-request-bytes", SendBytesDefault);
+    public static int SendBytesMax(ParseResult flags) => Bytes(flags, MaxRequestBytes, SendBytesDefault);
 
     /// <summary>
     /// The connect timeout. As in etcdctl, a slow attempt goes on after the flag's default (2 s); that time only starts
@@ -140,9 +170,9 @@ internal static class GlobalFlags
     /// </summary>
     private static TimeSpan DialTimeout(ParseResult flags)
     {
-        if (!flags.IsGiven("--dial-timeout"))
+        if (!flags.IsGiven(DialTimeoutFlag))
             return GrpcChannelOptions.ConnectTimeoutDefault;
-        var limit = flags.GetValue<TimeSpan>("--dial-timeout");
+        var limit = flags.Value(DialTimeoutFlag);
         return limit > TimeSpan.Zero ? limit : Timeout.InfiniteTimeSpan;
     }
 
@@ -150,7 +180,7 @@ internal static class GlobalFlags
     /// The value of `--command-timeout`. Negative counts as zero, because .NET reads -1 ms as "no limit".
     /// </summary>
     public static TimeSpan CommandTimeout(ParseResult flags) =>
-        flags.GetValue<TimeSpan>("--command-timeout") is var limit && limit > TimeSpan.Zero ? limit : TimeSpan.Zero;
+        flags.Value(CommandTimeoutFlag) is var limit && limit > TimeSpan.Zero ? limit : TimeSpan.Zero;
 
     /// <summary>
     /// The options for another cluster: with its own address, certificates and user, but the same limits.
@@ -191,21 +221,19 @@ internal static class GlobalFlags
     /// `--insecure-discovery`.
     /// </summary>
     private static string? VerifiedDomain(ParseResult flags) =>
-        !flags.GetValue<bool>("--insecure-discovery")
-        && flags.GetRequiredValue<string>("--discovery-srv") is { Length: > 0 } domain
+        !flags.Value(InsecureDiscovery) && flags.Value(DiscoverySrv) is { Length: > 0 } domain
             ? GoText.ToUnicode(domain)
             : null;
 
-    private static int Bytes(ParseResult flags, string name, int standard) =>
-        flags.GetValue<long>(name) is > 0 and <= int.MaxValue and var bytes ? (int)bytes : standard;
+    private static int Bytes(ParseResult flags, Flag<long> flag, int standard) =>
+        flags.Value(flag) is > 0 and <= int.MaxValue and var bytes ? (int)bytes : standard;
 
     private static TlsClientOptions? Tls(TlsFlags words, bool skipsVerification, string? domain)
     {
         string? File(string text) => text.Length > 0 ? GoText.ToUnicode(text) : null;
         var files = new[] { words.CaFile, words.Certificate, words.Key };
         if ((words.Certificate.Length == 0) != (words.Key.Length == 0))
-            throw new CtlException(
-                ExitCode.BadArguments,
+            throw CtlException.BadArguments(
                 $"KeyFile and CertFile must both be present[key: {words.Key}, cert: {words.Certificate}]"
             );
         var usesTls =

@@ -35,7 +35,7 @@ internal sealed class Invocation : IDisposable
     /// <summary>The endpoints from DNS. Null: use those of the command line.</summary>
     public IReadOnlyList<string>? Discovered { private get; init; }
 
-    public IReadOnlyList<string> Endpoints => Discovered ?? Line.GetRequiredValue(GlobalFlags.Endpoints);
+    public IReadOnlyList<string> Endpoints => Discovered ?? Value(GlobalFlags.Endpoints);
 
     public CtlCommand Command => (CtlCommand)Line.CommandResult.Command;
 
@@ -43,7 +43,9 @@ internal sealed class Invocation : IDisposable
     /// Whether a person watches the command. A program that asks for a format such as JSON may read it from a terminal,
     /// where standard error is mixed in.
     /// </summary>
-    public bool ShowsProgress => Environment.HasTerminal && Line.GetValue<string>("--write-out") is "simple" or "table";
+    public bool ShowsProgress => Environment.HasTerminal && Value(GlobalFlags.WriteOut) is "simple" or "table";
+
+    public bool WantsJson => Value(GlobalFlags.WriteOut) == "json";
 
     public ProgressLine Progress => new(Errors, ShowsProgress, Environment.Time);
 
@@ -51,12 +53,20 @@ internal sealed class Invocation : IDisposable
 
     public KvClient Client => _client ??= new KvClient(ClientOptions);
 
-    public Printer Printer =>
-        _printer ??= Printer.Create(
-            Line.GetRequiredValue<string>("--write-out"),
-            Line.GetValue(GlobalFlags.Hex),
-            Output
-        );
+    public Printer Printer => _printer ??= Printer.Create(Value(GlobalFlags.WriteOut), Value(GlobalFlags.Hex), Output);
+
+    public T Value<T>(Flag<T> flag) => Line.Value(flag);
+
+    public bool IsGiven(Flag flag) => Line.IsGiven(flag);
+
+    /// <summary>Ends the command with the complaint unless it has this many arguments.</summary>
+    public void RequireArguments(int count, string complaint) => RequireArguments(count, count, complaint);
+
+    public void RequireArguments(int least, int most, string complaint)
+    {
+        if (Arguments.Count < least || Arguments.Count > most)
+            throw CtlException.BadArguments(complaint);
+    }
 
     /// <summary>
     /// Makes further calls retry when a busy member refuses them. Without this, a refused call fails, as in etcdctl.

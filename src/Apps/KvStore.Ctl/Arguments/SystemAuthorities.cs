@@ -8,24 +8,20 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class SystemAuthorities
 {
-    public static bool AreNeedless(ParseResult line, bool needsCluster)
-    {
-        string FileOf(string flag) => GoText.ToUnicode(line.GetRequiredValue<string>(flag));
+    public static bool AreNeedless(ParseResult line, bool needsCluster) =>
+        line.CommandResult.Command is CtlCommand { NeedsSystemAuthorities: { } areNeeded }
+            ? !areNeeded(line)
+            : needsCluster && HasOwnTrust(line);
 
-        bool HasOwnTrust(string caFlag, string certificateFlag, bool skipsVerification) =>
-            (skipsVerification || FileOf(caFlag).Length > 0)
-            && OwnChain.IsComplete(FileOf(certificateFlag), FileOf(caFlag));
+    /// <summary>Whether the global flags name all certificates that a connection to the cluster needs.</summary>
+    public static bool HasOwnTrust(ParseResult line) =>
+        HasOwnTrust(
+            line.Value(GlobalFlags.Cacert),
+            line.Value(GlobalFlags.Cert),
+            line.Value(GlobalFlags.InsecureSkipTlsVerify)
+        );
 
-        var command = line.CommandResult.Command;
-        var group = command.Parents.FirstOrDefault();
-        return (group?.Name, command.Name) switch
-        {
-            // These commands handle certificates, but connect to nothing.
-            ("cert", _) or ("cluster", "create") or ("member", "install") => true,
-            // A bucket is verified with the system's CAs.
-            ("archive", _) => false,
-            (_, "make-mirror") when !HasOwnTrust("--dest-cacert", "--dest-cert", skipsVerification: false) => false,
-            _ => needsCluster && HasOwnTrust("--cacert", "--cert", line.GetValue<bool>("--insecure-skip-tls-verify")),
-        };
-    }
+    public static bool HasOwnTrust(string caFile, string certificate, bool skipsVerification) =>
+        (skipsVerification || caFile.Length > 0)
+        && OwnChain.IsComplete(GoText.ToUnicode(certificate), GoText.ToUnicode(caFile));
 }

@@ -5,17 +5,17 @@ internal readonly record struct TlsFlags(string CaFile, string Certificate, stri
 {
     public static TlsFlags Of(ParseResult flags)
     {
-        foreach (var name in new[] { "--cert", "--key", "--cacert" })
+        foreach (var flag in new[] { GlobalFlags.Cert, GlobalFlags.Key, GlobalFlags.Cacert })
         {
-            if (flags.IsGiven(name) && flags.GetRequiredValue<string>(name).Length == 0)
-                throw new CtlException(ExitCode.BadArguments, $"empty string is passed to {name} option");
+            if (flags.IsGiven(flag) && flags.Value(flag).Length == 0)
+                throw CtlException.BadArguments($"empty string is passed to {flag} option");
         }
 
         return new TlsFlags(
-            flags.GetRequiredValue<string>("--cacert"),
-            flags.GetRequiredValue<string>("--cert"),
-            flags.GetRequiredValue<string>("--key"),
-            flags.GetValue<bool>("--insecure-transport")
+            flags.Value(GlobalFlags.Cacert),
+            flags.Value(GlobalFlags.Cert),
+            flags.Value(GlobalFlags.Key),
+            flags.Value(GlobalFlags.InsecureTransport)
         );
     }
 }

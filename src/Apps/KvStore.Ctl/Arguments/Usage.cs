@@ -25,7 +25,7 @@ internal static class Usage
             return;
         }
 
-        if (HelpTopics.ExampleOf(command) is { } example)
+        if (ExampleOf(command) is { } example)
             output.Write($"EXAMPLE:\n\t{example}\n\n");
         if (command == root)
             WriteAllCommands(root, output);
@@ -57,6 +57,10 @@ internal static class Usage
 
     public static string PathOf(Command command) =>
         command.Parents.FirstOrDefault() is Command parent ? $"{PathOf(parent)} {command.Name}" : command.Name;
+
+    /// <summary>A whole command line, or null if the command has no example.</summary>
+    public static string? ExampleOf(Command command) =>
+        command is CtlCommand { Example: { } words } ? $"{PathOf(command)} {words}".TrimEnd() : null;
 
     /// <summary>Formats a flag's names for the help: `  -w, --write-out`, with spaces if it has no letter.</summary>
     public static string NamesOf(Option flag) =>
@@ -99,9 +103,10 @@ internal static class Usage
 
     private static IEnumerable<(string Title, List<Command> Commands)> TasksOf(Command root)
     {
-        foreach (var (title, names) in HelpTopics.Tasks)
+        foreach (var (title, listed) in CommandTree.Topics)
         {
-            var commands = names.SelectMany(name => root.Subcommands.Where(child => child.Name == name)).ToList();
+            // etcdutl has only some of the commands, and a `defrag` of its own.
+            var commands = listed.SelectMany(one => root.Subcommands.Where(child => child.Name == one.Name)).ToList();
             if (commands.Count > 0)
                 yield return (title, commands);
         }

@@ -27,10 +27,10 @@ internal static class Variables
         TextWriter errors
     )
     {
-        foreach (var flag in GlobalFlags.All.Where(flag => !line.IsGiven(flag.Name)).ToList())
+        foreach (var flag in GlobalFlags.All.Where(flag => !line.IsGiven(flag)).ToList())
         {
             var name = _prefixes
-                .Select(prefix => prefix + SuffixOf(flag))
+                .Select(prefix => prefix + SuffixOf(flag.Name))
                 .FirstOrDefault(name =>
                     variables.TryGetValue(name, out var written) && Clean(flag, written).Length > 0
                 );
@@ -44,13 +44,13 @@ internal static class Variables
                 // default: INSECURE_TRANSPORT=no must not send clear text.
                 errors.Write(
                     WarningLine.Of(
-                        $"invalid value of {name}; using {(flag is Option<bool> ? "false" : "the default")}",
+                        $"invalid value of {name}; using {(flag is Flag<bool> ? "false" : "the default")}",
                         "error",
                         GoText.ToShown(refused.Message)
                     )
                 );
                 errors.Flush();
-                if (flag is not Option<bool>)
+                if (flag is not Flag<bool>)
                     continue;
                 extended[0] = $"{flag.Name}=false";
                 read = CommandLine.Parse(root, extended);
@@ -68,16 +68,14 @@ internal static class Variables
     /// add. These characters may be part of a user's name, a password or the name of an existing file, so those stay as
     /// they are.
     /// </summary>
-    private static string Clean(Option flag, string written)
+    private static string Clean(Flag flag, string written)
     {
         var value = Unquoted(written);
+        Flag[] credentials = [GlobalFlags.User, GlobalFlags.Password];
+        Flag[] files = [GlobalFlags.Cacert, GlobalFlags.Cert, GlobalFlags.Key];
         var isMeant =
-            flag.Name is "--user" or "--password"
-            || (
-                flag.Name is "--cacert" or "--cert" or "--key"
-                && value != written
-                && File.Exists(GoText.ToShown(written))
-            );
+            flag.IsAmong(credentials)
+            || (flag.IsAmong(files) && value != written && File.Exists(GoText.ToShown(written)));
         return isMeant ? written : value;
     }
 
@@ -117,21 +115,22 @@ internal static class Variables
     public static void Show(ParseResult line, TextWriter errors)
     {
         foreach (var flag in GlobalFlags.All)
-            errors.Write(
-                $"{_prefixes[0]}{SuffixOf(flag)}={(!line.IsGiven(flag.Name) ? flag.HelpName : IsSecret(flag) ? "***" : TextOf(line, flag))}\n"
-            );
+            errors.Write($"{_prefixes[0]}{SuffixOf(flag.Name)}={TextOf(line, flag)}\n");
     }
 
-    private static string TextOf(ParseResult line, Option flag) =>
-        flag is Option<string[]>
-            ? string.Join(',', line.GetResult(flag)!.Tokens)
-            : line.GetResult(flag)!.Tokens[^1].Value;
-
-    // Unlike etcdctl, kvctl hides secrets in debug output, because people share that output.
-    private static bool IsSecret(Option flag) => flag.Name is "--password" or "--user" or "--auth-jwt-token";
+    private static string TextOf(ParseResult line, Flag flag)
+    {
+        if (!line.IsGiven(flag))
+            return flag.Default;
+        // Unlike etcdctl, kvctl hides secrets in debug output, because people share that output.
+        if (flag.IsAmong(GlobalFlags.Password, GlobalFlags.User, GlobalFlags.AuthJwtToken))
+            return "***";
+        var uses = line.GetResult(flag.Name)!.Tokens;
+        return flag is Flag<string[]> ? string.Join(',', uses) : uses[^1].Value;
+    }
 
     private static bool IsKnown(string suffix) =>
-        Array.IndexOf(_nonFlagSuffixes, suffix) >= 0 || GlobalFlags.All.Any(flag => SuffixOf(flag) == suffix);
+        Array.IndexOf(_nonFlagSuffixes, suffix) >= 0 || GlobalFlags.All.Any(flag => SuffixOf(flag.Name) == suffix);
 
-    public static string SuffixOf(Option flag) => flag.Name[2..].ToUpperInvariant().Replace('-', '_');
+    public static string SuffixOf(string flagName) => flagName[2..].ToUpperInvariant().Replace('-', '_');
 }

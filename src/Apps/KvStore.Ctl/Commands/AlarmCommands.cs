@@ -4,14 +4,11 @@ namespace KvStore.Ctl;
 
 internal static class AlarmCommands
 {
-    public static Command Group { get; } =
+    public static CommandGroup Group { get; } =
         new("alarm", "Alarm related commands")
         {
-            Subcommands =
-            {
-                new CtlCommand("disarm", "Disarms all alarms") { Run = DisarmAsync },
-                new CtlCommand("list", "Lists all alarms") { Run = ListAsync },
-            },
+            new CtlCommand("disarm", "Disarms all alarms") { Run = DisarmAsync },
+            new CtlCommand("list", "Lists all alarms") { Effect = Effect.Reads, Run = ListAsync },
         };
 
     private static async Task ListAsync(Invocation call)
@@ -35,9 +32,6 @@ internal static class AlarmCommands
         call.Printer.Alarm(disarmed);
     }
 
-    private static void RefuseArguments(Invocation call, string command)
-    {
-        if (call.Arguments.Count != 0)
-            throw new CtlException(ExitCode.BadArguments, $"alarm {command} command accepts no arguments");
-    }
+    private static void RefuseArguments(Invocation call, string command) =>
+        call.RequireArguments(0, $"alarm {command} command accepts no arguments");
 }

@@ -5,15 +5,12 @@ namespace KvStore.Ctl;
 
 internal static class AuthCommands
 {
-    public static Command Group { get; } =
+    public static CommandGroup Group { get; } =
         new("auth", "Enable or disable authentication")
         {
-            Subcommands =
-            {
-                new CtlCommand("disable", "Disables authentication") { Run = DisableAsync },
-                new CtlCommand("enable", "Enables authentication") { Run = EnableAsync },
-                new CtlCommand("status", "Returns authentication status") { Run = StatusAsync },
-            },
+            new CtlCommand("disable", "Disables authentication") { Formats = Formats.Ignored, Run = DisableAsync },
+            new CtlCommand("enable", "Enables authentication") { Formats = Formats.Ignored, Run = EnableAsync },
+            new CtlCommand("status", "Returns authentication status") { Effect = Effect.Reads, Run = StatusAsync },
         };
 
     /// <summary>The user root needs the role root. If it is missing, creates and grants it first.</summary>
@@ -67,9 +64,6 @@ internal static class AuthCommands
         );
     }
 
-    private static void RefuseArguments(Invocation call, string command)
-    {
-        if (call.Arguments.Count != 0)
-            throw new CtlException(ExitCode.BadArguments, $"auth {command} command does not accept any arguments");
-    }
+    private static void RefuseArguments(Invocation call, string command) =>
+        call.RequireArguments(0, $"auth {command} command does not accept any arguments");
 }

@@ -10,7 +10,7 @@ internal static class Ids
     public static long Lease(string text) =>
         TryParseLease(text, out var id, out var error)
             ? id
-            : throw new CtlException(ExitCode.BadArguments, $"bad lease ID arg ({error}), expecting ID in Hex");
+            : throw CtlException.BadArguments($"bad lease ID arg ({error}), expecting ID in Hex");
 
     /// <summary>
     /// Parses a lease ID. A client may choose a negative ID, which etcdctl prints with a minus sign, and kvctl as its
@@ -27,18 +27,15 @@ internal static class Ids
     public static ulong Member(string text) =>
         GoNumbers.TryParseHexUInt64(text, out var id, out var error)
             ? id
-            : throw new CtlException(ExitCode.BadArguments, $"bad member ID arg ({error}), expecting ID in Hex");
+            : throw CtlException.BadArguments($"bad member ID arg ({error}), expecting ID in Hex");
 }
 
 /// <summary>Checks the required flags of a command, with cobra's error text.</summary>
 internal static class Required
 {
-    public static void Check(Invocation call, params Option[] flags)
+    public static void Check(Invocation call, params Flag[] flags)
     {
-        var missing = flags
-            .Where(flag => !call.Line.IsGiven(flag.Name))
-            .Select(flag => GoText.Quote(flag.Name[2..]))
-            .ToList();
+        var missing = flags.Where(flag => !call.IsGiven(flag)).Select(flag => GoText.Quote(flag.Name[2..])).ToList();
         if (missing.Count > 0)
             throw new CtlException(ExitCode.Error, $"required flag(s) {string.Join(", ", missing)} not set")
             {
@@ -51,18 +48,12 @@ internal readonly record struct KeyArguments(ByteString Key, ByteString RangeEnd
 {
     public static readonly ByteString Lowest = ByteString.CopyFrom(0);
 
-    public static KeyArguments Of(List<string> arguments, ParseResult flags)
+    public static KeyArguments Of(List<string> arguments, bool prefix, bool fromKey)
     {
-        var prefix = flags.GetValue<bool>("--prefix");
-        var fromKey = flags.GetValue<bool>("--from-key");
         if (prefix && fromKey)
-            throw new CtlException(
-                ExitCode.BadArguments,
-                "`--prefix` and `--from-key` cannot be set at the same time, choose one"
-            );
+            throw CtlException.BadArguments("`--prefix` and `--from-key` cannot be set at the same time, choose one");
         if (arguments.Count > 1 && (prefix || fromKey))
-            throw new CtlException(
-                ExitCode.BadArguments,
+            throw CtlException.BadArguments(
                 "too many arguments, only accept one argument when `--prefix` or `--from-key` is set"
             );
         return Of(
@@ -84,18 +75,32 @@ internal readonly record struct KeyArguments(ByteString Key, ByteString RangeEnd
     }
 }
 
+/// <summary>The `--consistency` of a read.</summary>
+internal static class Consistency
+{
+    public static Flag<string> Flag =>
+        Ctl.Flag.Text("--consistency", "l", "Linearizable(l) or Serializable(s)", values: ["l", "s"]);
+
+    public static bool IsSerializable(ParseResult line, ExitCode ifUnknown = ExitCode.BadFeature) =>
+        line.Value(Flag) switch
+        {
+            "l" => false,
+            "s" => true,
+            var other => throw new CtlException(ifUnknown, $"unknown consistency flag {GoText.Quote(other)}"),
+        };
+}
+
 /// <summary>
 /// The endpoints of a command that calls each member: those of `--endpoints`, or with `--cluster` those that the
 /// members advertise.
 /// </summary>
 internal static class MemberEndpoints
 {
-    public static Option<bool> Cluster { get; } =
-        Flag.Boolean("--cluster", "use all endpoints from the cluster member list");
+    public static Flag<bool> Cluster => Flag.Boolean("--cluster", "use all endpoints from the cluster member list");
 
     public static async Task<IReadOnlyList<string>> OfAsync(Invocation call)
     {
-        if (!call.Line.GetValue(Cluster))
+        if (!call.Value(Cluster))
             return call.Endpoints;
         var members = await call.Client.Cluster.ListAsync(new MemberListRequest { Linearizable = true }, call.Stopping);
         return [.. members.Members.SelectMany(member => member.ClientURLs).Select(GoText.Of)];

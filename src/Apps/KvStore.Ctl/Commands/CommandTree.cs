@@ -5,102 +5,109 @@ internal static class CommandTree
     /// <summary>
     /// The command tree of etcdutl if the program was called by that name, otherwise of kvctl and etcdctl.
     /// </summary>
-    public static Command Root { get; } =
-        ProgramName.Current == ProgramName.OfflineTool
-            ? WithFlags(
-                Offline(),
-                DataDirectory.Timeout,
-                GlobalFlags.All.Single(static flag => flag.Name == "--write-out")
-            )
-            : WithFlags(All(ProgramName.Current), [.. GlobalFlags.All]);
+    public static Command Root { get; } = ProgramName.Current == ProgramName.OfflineTool ? Offline() : Online();
 
-    /// <summary>All commands, in alphabetical order.</summary>
-    private static Command All(string name) =>
-        new(name, "A command line client for KvStore and etcd v3.")
-        {
-            Subcommands =
-            {
-                AlarmCommands.Group,
-                ArchiveCommands.Group,
-                AuthCommands.Group,
-                BenchCommands.Group,
-                CertCommands.Group,
-                CheckCommands.Group,
-                ClusterCommands.Group,
-                CompactionCommand.Definition,
-                CompletionCommands.Group,
-                ConsoleCommand.Definition,
-                DefragCommand.Definition,
-                DelCommand.Definition,
-                DoctorCommand.Definition,
-                DowngradeCommands.Group,
-                ElectCommand.Definition,
-                EndpointCommands.Group,
-                ExportCommand.Definition,
-                GetCommand.Definition,
-                HashKvCommand.Definition,
-                HelpCommand.Definition,
-                HistoryCommand.Definition,
-                ImportCommand.Definition,
-                LeaseCommands.Group,
-                LimitCommands.Group,
-                LockCommand.Definition,
-                MakeMirrorCommand.Definition,
-                MemberCommands.Group,
-                MigrateCommand.Definition,
-                MoveLeaderCommand.Definition,
-                OptionsCommand.Definition,
-                PutCommand.Definition,
-                RoleCommands.Group,
-                SnapshotCommands.Group,
-                TakeoverCommands.Group,
-                TopCommand.Definition,
-                TxnCommand.Definition,
-                UserCommands.Group,
-                VersionCommand.Definition,
-                WatchCommand.Definition,
-            },
-        };
+    /// <summary>All commands of the first level, in the order of the help: the everyday ones first.</summary>
+    public static Topic[] Topics =>
+        [
+            new(
+                "Keys",
+                [
+                    PutCommand.Definition,
+                    GetCommand.Definition,
+                    DelCommand.Definition,
+                    WatchCommand.Definition,
+                    TxnCommand.Definition,
+                    HistoryCommand.Definition,
+                ]
+            ),
+            new("Leases and locks", [LeaseCommands.Group, LockCommand.Definition, ElectCommand.Definition]),
+            new(
+                "Health",
+                [
+                    DoctorCommand.Definition,
+                    TopCommand.Definition,
+                    ConsoleCommand.Definition,
+                    EndpointCommands.Group,
+                    AlarmCommands.Group,
+                ]
+            ),
+            new(
+                "Backups and copies",
+                [
+                    SnapshotCommands.Group,
+                    ArchiveCommands.Group,
+                    ExportCommand.Definition,
+                    ImportCommand.Definition,
+                    MakeMirrorCommand.Definition,
+                ]
+            ),
+            new(
+                "Members",
+                [ClusterCommands.Group, CertCommands.Group, MemberCommands.Group, MoveLeaderCommand.Definition]
+            ),
+            new("Users and tenants", [AuthCommands.Group, UserCommands.Group, RoleCommands.Group, LimitCommands.Group]),
+            new(
+                "Maintenance",
+                [
+                    CompactionCommand.Definition,
+                    DefragCommand.Definition,
+                    HashKvCommand.Definition,
+                    TakeoverCommands.Group,
+                    MigrateCommand.Definition,
+                    DowngradeCommands.Group,
+                ]
+            ),
+            new("Performance", [BenchCommands.Group, CheckCommands.Group]),
+            new(
+                "This program",
+                [HelpCommand.Definition, OptionsCommand.Definition, VersionCommand.Definition, CompletionCommands.Group]
+            ),
+        ];
+
+    private static Command Online() =>
+        NewRoot(
+            "A command line client for KvStore and etcd v3.",
+            Topics.SelectMany(static topic => topic.Commands),
+            GlobalFlags.All
+        );
 
     /// <summary>The commands of etcdutl, which need no server. kvctl has them too, under the same names.</summary>
     private static Command Offline()
     {
         // In etcdutl, --timeout is a global flag, so remove it from the commands.
-        foreach (
-            var command in new[]
-            {
-                OfflineDefragCommand.Definition,
-                HashKvCommand.Definition,
-                MigrateCommand.Definition,
-            }
-        )
+        CtlCommand[] waiting = [OfflineDefragCommand.Definition, HashKvCommand.Definition, MigrateCommand.Definition];
+        foreach (var command in waiting)
         {
             command.Complete();
-            command.Options.Remove(DataDirectory.Timeout);
+            command.Options.Remove(command.Options.Single(static option => option.Name == DataDirectory.Timeout.Name));
         }
 
-        SnapshotCommands.Group.Subcommands.Remove(
-            SnapshotCommands.Group.Subcommands.Single(static child => child.Name == "save")
-        );
-        return new(ProgramName.OfflineTool, "An administrative command line tool for KvStore and etcd v3.")
-        {
-            Subcommands =
-            {
+        SnapshotCommands.Group.Subcommands.Remove(SnapshotCommands.Save);
+        return NewRoot(
+            "An administrative command line tool for KvStore and etcd v3.",
+            [
+                .. waiting,
                 CompletionCommands.Group,
-                OfflineDefragCommand.Definition,
-                HashKvCommand.Definition,
                 HelpCommand.Definition,
-                MigrateCommand.Definition,
                 SnapshotCommands.Group,
                 VersionCommand.Definition,
-            },
-        };
+            ],
+            [DataDirectory.Timeout, GlobalFlags.WriteOut]
+        );
     }
 
-    private static Command WithFlags(Command root, params Option[] flags)
+    private static Command NewRoot(string summary, IEnumerable<Command> commands, IEnumerable<Flag> flags)
     {
-        foreach (var flag in flags.Append(CommandLine.Help))
-            root.Options.Add(flag);
+        var root = new Command(ProgramName.Current, summary);
+        foreach (var command in commands.OrderBy(static command => command.Name, StringComparer.Ordinal))
+            root.Subcommands.Add(command);
+        foreach (var flag in flags)
+            root.Options.Add(flag.ToOption());
+        root.Options.Add(CommandLine.Help);
         return root;
     }
+
+    /// <summary>A heading of the help, with its commands.</summary>
+    public sealed record Topic(string Title, Command[] Commands);
 }

@@ -5,11 +5,14 @@ namespace KvStore.Ctl;
 
 internal static class CompactionCommand
 {
-    public static Command Definition { get; } =
-        new CtlCommand("compaction", "Compacts the event history in etcd", "[options] <revision>")
+    private static Flag<bool> PhysicalFlag =>
+        Flag.Boolean("--physical", "'true' to wait for compaction to physically remove all old revisions");
+
+    public static CtlCommand Definition { get; } =
+        new("compaction", "Compacts the event history in etcd", "[options] <revision>")
         {
-            Flags = () =>
-                [Flag.Boolean("--physical", "'true' to wait for compaction to physically remove all old revisions")],
+            Flags = () => [PhysicalFlag],
+            Formats = Formats.Ignored,
             Run = RunAsync,
         };
 
@@ -20,11 +23,10 @@ internal static class CompactionCommand
 
     private static async Task RunAsync(Invocation call)
     {
-        if (call.Arguments.Count != 1)
-            throw new CtlException(ExitCode.BadArguments, "compaction command needs 1 argument");
+        call.RequireArguments(1, "compaction command needs 1 argument");
         if (!GoNumbers.TryParseInt64(call.Arguments[0], 10, out var revision, out var error))
             throw new CtlException(ExitCode.Error, error);
-        var request = new CompactionRequest { Revision = revision, Physical = call.Line.GetValue<bool>("--physical") };
+        var request = new CompactionRequest { Revision = revision, Physical = call.Value(PhysicalFlag) };
         if (request.Physical)
             await CompactPhysicallyAsync(call, call.Client, request);
         else

@@ -2,26 +2,28 @@ namespace KvStore.Ctl;
 
 internal static class CompletionCommands
 {
-    public static Command Group { get; } =
+    private static Flag<bool> NoDescriptionsFlag =>
+        Flag.Boolean("--no-descriptions", "disable completion descriptions");
+
+    public static CommandGroup Group { get; } =
         new("completion", "Generate completion script")
         {
-            Subcommands =
-            {
-                Script("bash", ShellScripts.Bash, $"source <({ProgramName.Current} completion bash)"),
-                Script("fish", ShellScripts.Fish, $"{ProgramName.Current} completion fish | source"),
-                Script(
-                    "powershell",
-                    ShellScripts.PowerShell,
-                    $"{ProgramName.Current} completion powershell | Out-String | Invoke-Expression"
-                ),
-                Script("zsh", ShellScripts.Zsh, $"source <({ProgramName.Current} completion zsh)"),
-            },
+            Script("bash", ShellScripts.Bash, $"source <({ProgramName.Current} completion bash)"),
+            Script("fish", ShellScripts.Fish, $"{ProgramName.Current} completion fish | source"),
+            Script(
+                "powershell",
+                ShellScripts.PowerShell,
+                $"{ProgramName.Current} completion powershell | Out-String | Invoke-Expression"
+            ),
+            Script("zsh", ShellScripts.Zsh, $"source <({ProgramName.Current} completion zsh)"),
         };
 
     private static CtlCommand Script(string shell, string script, string load) =>
         new(shell, $"Generate the autocompletion script for {shell}; load it with: {load}")
         {
-            Flags = () => [Flag.Boolean("--no-descriptions", "disable completion descriptions")],
+            Flags = () => [NoDescriptionsFlag],
+            Effect = Effect.Reads,
+            Formats = Formats.Unchecked,
             NeedsCluster = false,
             Run = call =>
             {
@@ -35,7 +37,7 @@ internal static class CompletionCommands
                     };
                 var text = script.Replace(ProgramName.Own, call.Environment.TypedName, StringComparison.Ordinal);
                 call.Output.Write(
-                    call.Line.GetValue<bool>("--no-descriptions")
+                    call.Value(NoDescriptionsFlag)
                         ? text.Replace($" {Completer.Word} ", $" {Completer.BareWord} ", StringComparison.Ordinal)
                         : text
                 );

@@ -5,29 +5,30 @@ namespace KvStore.Ctl;
 
 internal static class ConsoleCommand
 {
-    public static Command Definition { get; } =
-        new CtlCommand("console", "Serves a web page on this machine that shows the cluster and its keys")
+    private static Flag<bool> EditFlag => Flag.Boolean("--edit", "allow the page to change and delete keys");
+    private static Flag<long> PortFlag =>
+        Flag.Integer("--port", "0", "port on 127.0.0.1 to serve the page on (0: any free port)");
+    private static Flag<bool> WriteFlag =>
+        Flag.Boolean("--write", "allow the page to disarm alarms, compact and defragment");
+
+    public static CtlCommand Definition { get; } =
+        new("console", "Serves a web page on this machine that shows the cluster and its keys")
         {
-            Flags = () =>
-                [
-                    Flag.Boolean("--edit", "allow the page to change and delete keys"),
-                    Flag.Integer("--port", "0", "port on 127.0.0.1 to serve the page on (0: any free port)"),
-                    Flag.Boolean("--write", "allow the page to disarm alarms, compact and defragment"),
-                ],
+            Example = "--edit",
+            Flags = () => [EditFlag, PortFlag, WriteFlag],
             IsObserver = true,
+            Formats = Formats.Ignored,
             Run = RunAsync,
         };
 
     private static async Task RunAsync(Invocation call)
     {
-        var port = call.Line.GetValue<long>("--port");
-        var mayWrite = call.Line.GetValue<bool>("--write");
-        var mayEdit = call.Line.GetValue<bool>("--edit");
-        if (call.Arguments.Count != 0)
-            throw new CtlException(ExitCode.BadArguments, "console command accepts no arguments");
+        var port = call.Value(PortFlag);
+        var mayWrite = call.Value(WriteFlag);
+        var mayEdit = call.Value(EditFlag);
+        call.RequireArguments(0, "console command accepts no arguments");
         if (port is < IPEndPoint.MinPort or > IPEndPoint.MaxPort)
-            throw new CtlException(
-                ExitCode.BadArguments,
+            throw CtlException.BadArguments(
                 $"invalid --port {port}: use 1 to {IPEndPoint.MaxPort}, or 0 for any free port"
             );
 

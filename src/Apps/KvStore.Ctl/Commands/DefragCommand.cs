@@ -8,13 +8,13 @@ namespace KvStore.Ctl;
 
 internal static class DefragCommand
 {
-    public static Command Definition { get; } =
-        new CtlCommand(
-            "defrag",
-            "Defragments the storage of the etcd members with given endpoints, or of a stopped member"
-        )
+    public static CtlCommand Definition { get; } =
+        new("defrag", "Defragments the storage of the etcd members with given endpoints, or of a stopped member")
         {
             Flags = () => [MemberEndpoints.Cluster, .. OfflineDefragCommand.Flags],
+            Formats = Formats.Ignored,
+            Needs = Needs.Store,
+            NeedsOnlyWith = () => DataDirectory.Flag,
             Run = RunAsync,
         };
 
@@ -25,7 +25,7 @@ internal static class DefragCommand
 
     private static async Task RunAsync(Invocation call)
     {
-        if (call.Line.IsGiven(DataDirectory.Flag.Name))
+        if (call.IsGiven(DataDirectory.Flag))
         {
             await OfflineDefragCommand.RunAsync(call);
             return;
@@ -70,18 +70,20 @@ internal static class OfflineDefragCommand
     public static CtlCommand Definition { get; } =
         new("defrag", "Defragments the storage of a stopped member", "--data-dir {dir}")
         {
-            Flags = () => [.. Flags],
-            HasTimeout = false,
+            Flags = () => Flags,
+            Formats = Formats.Ignored,
+            Needs = Needs.Store,
+            NeedsOnlyWith = () => DataDirectory.Flag,
             NeedsCluster = false,
             Run = RunAsync,
         };
 
-    public static IReadOnlyList<Option> Flags => [DataDirectory.Flag, DataDirectory.Timeout, DataDirectory.WalFlag];
+    public static Flag[] Flags => [DataDirectory.Flag, DataDirectory.Timeout, DataDirectory.WalFlag];
 
     public static async Task RunAsync(Invocation call)
     {
         Required.Check(call, DataDirectory.Flag);
-        var directory = call.Line.GetRequiredValue(DataDirectory.Flag);
+        var directory = call.Value(DataDirectory.Flag);
         var started = Stopwatch.GetTimestamp();
         var copied = 0L;
         try

@@ -6,30 +6,22 @@ namespace KvStore.Ctl;
 
 internal static class DelCommand
 {
-    public const string BatchSize = "--batch-size";
+    public static Flag<long> BatchSizeFlag =>
+        Flag.Integer(
+            "--batch-size",
+            "0",
+            "delete a large range in batches of this many keys, which is not atomic (0: all at once)"
+        );
+    private static Flag<bool> FromKeyFlag =>
+        Flag.Boolean("--from-key", "delete keys that are greater than or equal to the given key using byte compare");
+    private static Flag<bool> PrefixFlag => Flag.Boolean("--prefix", "delete keys with matching prefix");
+    private static Flag<bool> PrevKvFlag => Flag.Boolean("--prev-kv", "return deleted key-value pairs");
+    private static Flag<bool> RangeFlag => Flag.Boolean("--range", "delete range of keys");
 
-    public static Command Definition { get; } =
-        new CtlCommand(
-            "del",
-            "Removes the specified key or range of keys [key, range_end)",
-            "[options] <key> [range_end]"
-        )
+    public static CtlCommand Definition { get; } =
+        new("del", "Removes the specified key or range of keys [key, range_end)", "[options] <key> [range_end]")
         {
-            Flags = () =>
-                [
-                    Flag.Integer(
-                        BatchSize,
-                        "0",
-                        "delete a large range in batches of this many keys, which is not atomic (0: all at once)"
-                    ),
-                    Flag.Boolean(
-                        "--from-key",
-                        "delete keys that are greater than or equal to the given key using byte compare"
-                    ),
-                    Flag.Boolean("--prefix", "delete keys with matching prefix"),
-                    Flag.Boolean("--prev-kv", "return deleted key-value pairs"),
-                    Flag.Boolean("--range", "delete range of keys"),
-                ],
+            Flags = () => [BatchSizeFlag, FromKeyFlag, PrefixFlag, PrevKvFlag, RangeFlag],
             Run = RunAsync,
         };
 
@@ -40,30 +32,28 @@ internal static class DelCommand
     public static DeleteRangeRequest Request(Invocation call, List<string> arguments, ParseResult flags)
     {
         if (arguments.Count is 0 or > 2)
-            throw new CtlException(
-                ExitCode.BadArguments,
+            throw CtlException.BadArguments(
                 "del command needs one argument as key and an optional argument as range_end"
             );
-        var keys = KeyArguments.Of(arguments, flags);
-        if (arguments.Count > 1 && !flags.GetValue<bool>("--range"))
+        var keys = KeyArguments.Of(arguments, flags.Value(PrefixFlag), flags.Value(FromKeyFlag));
+        if (arguments.Count > 1 && !flags.Value(RangeFlag))
             WaitForSecondThoughts(call, arguments);
         return new DeleteRangeRequest
         {
             Key = keys.Key,
             RangeEnd = keys.RangeEnd,
-            PrevKv = flags.GetValue<bool>("--prev-kv"),
+            PrevKv = flags.Value(PrevKvFlag),
         };
     }
 
     private static async Task RunAsync(Invocation call)
     {
-        var batchKeys = call.Line.GetValue<long>(BatchSize);
+        var batchKeys = call.Value(BatchSizeFlag);
         if (batchKeys < 0)
-            throw new CtlException(ExitCode.BadArguments, $"{BatchSize} must be 0 or more, not {batchKeys}");
-        if (batchKeys > 0 && call.Line.GetValue<bool>("--prev-kv"))
-            throw new CtlException(
-                ExitCode.BadArguments,
-                $"`{BatchSize}` and `--prev-kv` cannot be set at the same time, choose one"
+            throw CtlException.BadArguments($"{BatchSizeFlag} must be 0 or more, not {batchKeys}");
+        if (batchKeys > 0 && call.Value(PrevKvFlag))
+            throw CtlException.BadArguments(
+                $"`{BatchSizeFlag}` and `--prev-kv` cannot be set at the same time, choose one"
             );
         var printer = call.Printer;
         var request = Request(call, call.Arguments, call.Line);
@@ -74,7 +64,7 @@ internal static class DelCommand
 
     private static async Task<DeleteRangeResponse> DeleteAtOnceAsync(Invocation call, DeleteRangeRequest request)
     {
-        var advice = $"add {BatchSize} {BatchDeletion.UsualBatchKeys}, which is not atomic";
+        var advice = $"add {BatchSizeFlag} {BatchDeletion.UsualBatchKeys}, which is not atomic";
         try
         {
             return await call.Client.Kv.DeleteRangeAsync(request, call.Stopping);

@@ -4,37 +4,31 @@ namespace KvStore.Ctl;
 
 internal static class DowngradeCommands
 {
-    public static Command Group { get; } =
+    public static CommandGroup Group { get; } =
         new("downgrade", "Downgrade related commands")
         {
-            Subcommands =
+            new CtlCommand("cancel", "Cancel the ongoing downgrade action to cluster")
             {
-                new CtlCommand("cancel", "Cancel the ongoing downgrade action to cluster")
-                {
-                    Run = call => RunAsync(call, "cancel", DowngradeRequest.Types.DowngradeAction.Cancel, ""),
-                },
-                new CtlCommand("enable", "Start a downgrade action to cluster", "<TARGET_VERSION>")
-                {
-                    Run = call => RunAsync(call, "enable", DowngradeRequest.Types.DowngradeAction.Enable, Target(call)),
-                },
-                new CtlCommand(
-                    "validate",
-                    "Validate downgrade capability before starting downgrade",
-                    "<TARGET_VERSION>"
-                )
-                {
-                    Run = call =>
-                        RunAsync(call, "validate", DowngradeRequest.Types.DowngradeAction.Validate, Target(call)),
-                },
+                Formats = Formats.SimpleJsonAndProtobuf,
+                Run = call => RunAsync(call, "cancel", DowngradeRequest.Types.DowngradeAction.Cancel, ""),
+            },
+            new CtlCommand("enable", "Start a downgrade action to cluster", "<TARGET_VERSION>")
+            {
+                Formats = Formats.SimpleJsonAndProtobuf,
+                Run = call => RunAsync(call, "enable", DowngradeRequest.Types.DowngradeAction.Enable, Target(call)),
+            },
+            new CtlCommand("validate", "Validate downgrade capability before starting downgrade", "<TARGET_VERSION>")
+            {
+                Effect = Effect.Reads,
+                Run = call => RunAsync(call, "validate", DowngradeRequest.Types.DowngradeAction.Validate, Target(call)),
             },
         };
 
     private static string Target(Invocation call)
     {
         if (call.Arguments.Count < 1)
-            throw new CtlException(ExitCode.BadArguments, "TARGET_VERSION not provided");
-        if (call.Arguments.Count > 1)
-            throw new CtlException(ExitCode.BadArguments, "too many arguments");
+            throw CtlException.BadArguments("TARGET_VERSION not provided");
+        call.RequireArguments(0, 1, "too many arguments");
         return GoText.ToUnicode(call.Arguments[0]);
     }
 

@@ -6,34 +6,31 @@ namespace KvStore.Ctl;
 
 internal static class EndpointCommands
 {
-    public static Command Group { get; } =
+    private static Flag<long> RevFlag =>
+        Flag.Integer("--rev", "0", "maximum revision to hash (default: latest revision)");
+    public static Flag<bool> ReleaseFlag =>
+        Flag.Boolean("--release", "also show which release of KvStore each endpoint runs");
+
+    public static CommandGroup Group { get; } =
         new("endpoint", "Endpoint related commands")
         {
-            Subcommands =
+            new CtlCommand("hashkv", "Prints the KV history hash for each endpoint in --endpoints")
             {
-                new CtlCommand("hashkv", "Prints the KV history hash for each endpoint in --endpoints")
-                {
-                    Flags = () =>
-                        [
-                            MemberEndpoints.Cluster,
-                            Flag.Integer("--rev", "0", "maximum revision to hash (default: latest revision)"),
-                        ],
-                    Run = HashAsync,
-                },
-                new CtlCommand("health", "Checks the healthiness of endpoints specified in `--endpoints` flag")
-                {
-                    Flags = () => [MemberEndpoints.Cluster],
-                    Run = HealthAsync,
-                },
-                new CtlCommand("status", "Prints out the status of endpoints specified in `--endpoints` flag")
-                {
-                    Flags = () =>
-                        [
-                            MemberEndpoints.Cluster,
-                            Flag.Boolean("--release", "also show which release of KvStore each endpoint runs"),
-                        ],
-                    Run = StatusAsync,
-                },
+                Flags = () => [MemberEndpoints.Cluster, RevFlag],
+                Effect = Effect.Reads,
+                Run = HashAsync,
+            },
+            new CtlCommand("health", "Checks the healthiness of endpoints specified in `--endpoints` flag")
+            {
+                Flags = () => [MemberEndpoints.Cluster],
+                Effect = Effect.Reads,
+                Run = HealthAsync,
+            },
+            new CtlCommand("status", "Prints out the status of endpoints specified in `--endpoints` flag")
+            {
+                Flags = () => [MemberEndpoints.Cluster, ReleaseFlag],
+                Effect = Effect.Reads,
+                Run = StatusAsync,
             },
         };
 
@@ -54,7 +51,7 @@ internal static class EndpointCommands
 
     private static async Task HashAsync(Invocation call)
     {
-        var request = new HashKVRequest { Revision = call.Line.GetValue<long>("--rev") };
+        var request = new HashKVRequest { Revision = call.Value(RevFlag) };
         var found = new List<EndpointHash>();
         var failure = await EachAsync(call, "hash", async endpoint =>
         {

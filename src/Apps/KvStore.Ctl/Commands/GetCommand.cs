@@ -7,101 +7,105 @@ namespace KvStore.Ctl;
 
 internal static class GetCommand
 {
-    public static Command Definition { get; } =
-        new CtlCommand("get", "Gets the key or a range of keys", "[options] <key> [range_end]")
+    private static Flag<bool> CountOnlyFlag => Flag.Boolean("--count-only", "Get only the count");
+    private static Flag<bool> FromKeyFlag =>
+        Flag.Boolean("--from-key", "Get keys that are greater than or equal to the given key using byte compare");
+    private static Flag<bool> KeysOnlyFlag => Flag.Boolean("--keys-only", "Get only the keys");
+    private static Flag<long> LimitFlag => Flag.Integer("--limit", "0", "Maximum number of results");
+    private static Flag<long> MaxCreateRevFlag => Flag.Integer("--max-create-rev", "0", "Maximum create revision");
+    private static Flag<long> MaxModRevFlag => Flag.Integer("--max-mod-rev", "0", "Maximum modification revision");
+    private static Flag<long> MinCreateRevFlag => Flag.Integer("--min-create-rev", "0", "Minimum create revision");
+    private static Flag<long> MinModRevFlag => Flag.Integer("--min-mod-rev", "0", "Minimum modification revision");
+    private static Flag<string> OrderFlag =>
+        Flag.Text(
+            "--order",
+            "",
+            "Order of results; ASCEND or DESCEND (ASCEND by default)",
+            values: ["ASCEND", "DESCEND"]
+        );
+    private static Flag<bool> PrefixFlag => Flag.Boolean("--prefix", "Get keys with matching prefix");
+    private static Flag<long> RevFlag => Flag.Integer("--rev", "0", "Specify the kv revision");
+    private static Flag<string> SortByFlag =>
+        Flag.Text(
+            "--sort-by",
+            "",
+            "Sort target; CREATE, KEY, MODIFY, VALUE, or VERSION",
+            values: ["CREATE", "KEY", "MODIFY", "VALUE", "VERSION"]
+        );
+    private static Flag<bool> StreamFlag => Flag.Boolean("--stream", "Use the RangeStream RPC");
+
+    public static CtlCommand Definition { get; } =
+        new("get", "Gets the key or a range of keys", "[options] <key> [range_end]")
         {
             Flags = () =>
                 [
-                    Flag.Text("--consistency", "l", "Linearizable(l) or Serializable(s)", values: ["l", "s"]),
-                    Flag.Boolean("--count-only", "Get only the count"),
-                    ValueDisplay.DecodeFlag(),
-                    Flag.Boolean(
-                        "--from-key",
-                        "Get keys that are greater than or equal to the given key using byte compare"
-                    ),
-                    Flag.Boolean("--keys-only", "Get only the keys"),
-                    Flag.Integer("--limit", "0", "Maximum number of results"),
-                    Flag.Integer("--max-create-rev", "0", "Maximum create revision"),
-                    Flag.Integer("--max-mod-rev", "0", "Maximum modification revision"),
-                    Flag.Integer("--min-create-rev", "0", "Minimum create revision"),
-                    Flag.Integer("--min-mod-rev", "0", "Minimum modification revision"),
-                    Flag.Text(
-                        "--order",
-                        "",
-                        "Order of results; ASCEND or DESCEND (ASCEND by default)",
-                        values: ["ASCEND", "DESCEND"]
-                    ),
-                    Flag.Boolean("--prefix", "Get keys with matching prefix"),
-                    Flag.Boolean("--print-value-only", "Only write values when using the \"simple\" output format"),
-                    Flag.Integer("--rev", "0", "Specify the kv revision"),
-                    .. ValueDisplay.DetailFlags(),
-                    .. SnapshotFlags(),
-                    Flag.Text(
-                        "--sort-by",
-                        "",
-                        "Sort target; CREATE, KEY, MODIFY, VALUE, or VERSION",
-                        values: ["CREATE", "KEY", "MODIFY", "VALUE", "VERSION"]
-                    ),
-                    Flag.Boolean("--stream", "Use the RangeStream RPC"),
+                    Consistency.Flag,
+                    CountOnlyFlag,
+                    FromKeyFlag,
+                    KeysOnlyFlag,
+                    LimitFlag,
+                    MaxCreateRevFlag,
+                    MaxModRevFlag,
+                    MinCreateRevFlag,
+                    MinModRevFlag,
+                    OrderFlag,
+                    PrefixFlag,
+                    DecodingPrinter.ValueOnlyFlag,
+                    RevFlag,
+                    .. OwnFlags,
+                    SortByFlag,
+                    StreamFlag,
                 ],
-            FileFlags = ["--snapshot"],
+            FileFlags = () => [SnapshotRange.FileFlag],
+            Effect = Effect.Reads,
             Run = RunAsync,
         };
 
     /// <summary>Flags that have no meaning for a `get` within a transaction.</summary>
-    public static IReadOnlyList<string> OwnFlags { get; } =
-    ["--decode", "--show-managed-fields", "--show-secrets", "--skip-hash-check", "--snapshot"];
-
-    public static Option[] SnapshotFlags() =>
-        [
-            Flag.Boolean("--skip-hash-check", "With --snapshot, read the file even if its hash does not match"),
-            Flag.Text("--snapshot", "", "Read this snapshot file instead of asking a server"),
-        ];
+    public static IReadOnlyList<Flag> OwnFlags => [.. ValueDisplay.Flags, .. SnapshotRange.Flags];
 
     public static RangeRequest Request(List<string> arguments, ParseResult flags)
     {
         if (arguments.Count == 0)
-            throw new CtlException(
-                ExitCode.BadArguments,
+            throw CtlException.BadArguments(
                 "get command needs one argument as key and an optional argument as range_end"
             );
-        if (flags.GetValue<bool>("--keys-only") && flags.GetValue<bool>("--count-only"))
-            throw new CtlException(
-                ExitCode.BadArguments,
+        if (flags.Value(KeysOnlyFlag) && flags.Value(CountOnlyFlag))
+            throw CtlException.BadArguments(
                 "`--keys-only` and `--count-only` cannot be set at the same time, choose one"
             );
-        var keys = KeyArguments.Of(arguments, flags);
+        var keys = KeyArguments.Of(arguments, flags.Value(PrefixFlag), flags.Value(FromKeyFlag));
         var (order, target) = Sorting(flags);
         return new RangeRequest
         {
             Key = keys.Key,
             RangeEnd = keys.RangeEnd,
-            Serializable = IsSerializable(flags.GetRequiredValue<string>("--consistency")),
-            Limit = flags.GetValue<long>("--limit"),
-            Revision = flags.GetValue<long>("--rev"),
+            Serializable = Consistency.IsSerializable(flags),
+            Limit = flags.Value(LimitFlag),
+            Revision = flags.Value(RevFlag),
             SortOrder = order,
             SortTarget = target,
-            KeysOnly = flags.GetValue<bool>("--keys-only"),
-            CountOnly = flags.GetValue<bool>("--count-only"),
-            MinCreateRevision = flags.GetValue<long>("--min-create-rev"),
-            MaxCreateRevision = flags.GetValue<long>("--max-create-rev"),
-            MinModRevision = flags.GetValue<long>("--min-mod-rev"),
-            MaxModRevision = flags.GetValue<long>("--max-mod-rev"),
+            KeysOnly = flags.Value(KeysOnlyFlag),
+            CountOnly = flags.Value(CountOnlyFlag),
+            MinCreateRevision = flags.Value(MinCreateRevFlag),
+            MaxCreateRevision = flags.Value(MaxCreateRevFlag),
+            MinModRevision = flags.Value(MinModRevFlag),
+            MaxModRevision = flags.Value(MaxModRevFlag),
         };
     }
 
     private static async Task RunAsync(Invocation call)
     {
         var request = Request(call.Arguments, call.Line);
-        if (call.Line.IsGiven("--snapshot"))
+        if (call.IsGiven(SnapshotRange.FileFlag))
         {
             SnapshotRange.Print(call, request, PrinterFor(call, request));
             return;
         }
 
-        if (call.Line.GetValue<bool>("--skip-hash-check"))
-            throw new CtlException(ExitCode.BadArguments, "--skip-hash-check needs --snapshot");
-        var isStreamed = call.Line.GetValue<bool>("--stream");
+        if (call.Value(SnapshotRange.SkipHashCheckFlag))
+            throw CtlException.BadArguments("--skip-hash-check needs --snapshot");
+        var isStreamed = call.Value(StreamFlag);
         var hasManyPairs = !request.RangeEnd.IsEmpty && !request.CountOnly;
         if (hasManyPairs && (isStreamed || IsInKeyOrder(request) || SortsLocally(call, request)))
         {
@@ -137,7 +141,7 @@ internal static class GetCommand
 
     private static Printer PrinterFor(Invocation call, RangeRequest request) =>
         request.CountOnly && call.Printer is not FieldsPrinter
-            ? throw new CtlException(ExitCode.BadArguments, "--count-only is only for `--write-out=fields`")
+            ? throw CtlException.BadArguments("--count-only is only for `--write-out=fields`")
             : DecodingPrinter.ForGet(call, request.KeysOnly);
 
     private static IAsyncEnumerable<RangeResponse> Pages(Invocation call, RangeRequest request)
@@ -218,37 +222,23 @@ internal static class GetCommand
         return whole;
     }
 
-    private static bool IsSerializable(string consistency) =>
-        consistency switch
-        {
-            "l" => false,
-            "s" => true,
-            _ => throw new CtlException(ExitCode.BadFeature, $"unknown consistency flag {GoText.Quote(consistency)}"),
-        };
-
     private static (RangeRequest.Types.SortOrder Order, RangeRequest.Types.SortTarget Target) Sorting(ParseResult flags)
     {
-        var order = flags.GetRequiredValue<string>("--order").ToUpperInvariant() switch
+        var order = flags.Value(OrderFlag).ToUpperInvariant() switch
         {
             "" => RangeRequest.Types.SortOrder.None,
             "ASCEND" => RangeRequest.Types.SortOrder.Ascend,
             "DESCEND" => RangeRequest.Types.SortOrder.Descend,
-            _ => throw new CtlException(
-                ExitCode.BadFeature,
-                $"bad sort order {flags.GetRequiredValue<string>("--order")}"
-            ),
+            _ => throw new CtlException(ExitCode.BadFeature, $"bad sort order {flags.Value(OrderFlag)}"),
         };
-        var target = flags.GetRequiredValue<string>("--sort-by").ToUpperInvariant() switch
+        var target = flags.Value(SortByFlag).ToUpperInvariant() switch
         {
             "" or "KEY" => RangeRequest.Types.SortTarget.Key,
             "CREATE" => RangeRequest.Types.SortTarget.Create,
             "MODIFY" => RangeRequest.Types.SortTarget.Mod,
             "VALUE" => RangeRequest.Types.SortTarget.Value,
             "VERSION" => RangeRequest.Types.SortTarget.Version,
-            _ => throw new CtlException(
-                ExitCode.BadFeature,
-                $"bad sort target {flags.GetRequiredValue<string>("--sort-by")}"
-            ),
+            _ => throw new CtlException(ExitCode.BadFeature, $"bad sort target {flags.Value(SortByFlag)}"),
         };
         // Omit ascending order by key: the store already has it, and the server would sort again.
         return order == RangeRequest.Types.SortOrder.Ascend && target == RangeRequest.Types.SortTarget.Key

@@ -11,24 +11,23 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class HashKvCommand
 {
-    private static readonly Option<long> _revision = Flag.Integer(
-        "--rev",
-        "0",
-        "maximum revision to hash (default: latest revision)"
-    );
+    private static Flag<long> RevisionFlag =>
+        Flag.Integer("--rev", "0", "maximum revision to hash (default: latest revision)");
 
     public static CtlCommand Definition { get; } =
         new("hashkv", "Prints the KV history hash of a given file or data directory", "<filename> | --data-dir {dir}")
         {
-            Flags = () => [DataDirectory.Flag, _revision, DataDirectory.Timeout, DataDirectory.WalFlag],
-            HasTimeout = false,
+            Example = "backup.db",
+            Flags = () => [DataDirectory.Flag, RevisionFlag, DataDirectory.Timeout, DataDirectory.WalFlag],
             NeedsCluster = false,
+            Effect = Effect.Reads,
+            Needs = Needs.Store,
             Run = RunAsync,
         };
 
     private static async Task RunAsync(Invocation call)
     {
-        var isDirectory = call.Line.IsGiven(DataDirectory.Flag.Name);
+        var isDirectory = call.IsGiven(DataDirectory.Flag);
         if (call.Arguments.Count != (isDirectory ? 0 : 1))
             throw new CtlException(
                 ExitCode.Error,
@@ -37,7 +36,7 @@ internal static class HashKvCommand
             {
                 UsageOf = call.Command,
             };
-        var revision = new Revision(call.Line.GetValue(_revision));
+        var revision = new Revision(call.Value(RevisionFlag));
         call.Printer.SnapshotHash(isDirectory ? await OfDirectoryAsync(call, revision) : OfFile(call, revision));
     }
 

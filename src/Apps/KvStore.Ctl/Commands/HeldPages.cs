@@ -56,7 +56,7 @@ internal sealed class HeldPages(Invocation command) : IDisposable
         bool mayReadWhole
     )
     {
-        var timeMax = call.Line.IsGiven("--command-timeout") ? TimeSpan.MaxValue : _usualTimeMax;
+        var timeMax = call.IsGiven(GlobalFlags.CommandTimeoutFlag) ? TimeSpan.MaxValue : _usualTimeMax;
         for (var attempt = 0; attempt < AttemptsMax; attempt++)
         {
             using var held = new HeldPages(call);

@@ -5,10 +5,12 @@ namespace KvStore.Ctl;
 /// <summary>Shows the help of a command. As in cobra, an unknown command gets the help of the program.</summary>
 internal static class HelpCommand
 {
-    public static Command Definition { get; } =
-        new CtlCommand("help", "Help about any command", "[command]")
+    public static CtlCommand Definition { get; } =
+        new("help", "Help about any command", "[command]")
         {
             NeedsCluster = false,
+            Effect = Effect.Reads,
+            Formats = Formats.Unchecked,
             Run = call =>
             {
                 var command = CommandTree.Root;
@@ -32,16 +34,17 @@ internal static class HelpCommand
 /// <summary>Lists the global flags, in pflag's layout.</summary>
 internal static class OptionsCommand
 {
-    public static Command Definition { get; } =
-        new CtlCommand("options", "Show the global command-line flags")
+    public static CtlCommand Definition { get; } =
+        new("options", "Show the global command-line flags")
         {
             NeedsCluster = false,
+            Effect = Effect.Reads,
+            Formats = Formats.Unchecked,
             Run = call =>
             {
-                var rows = GlobalFlags
-                    .All.Select(flag =>
-                        (Name: Usage.NamesOf(flag) + KindOf(flag), Text: flag.Description + Default(flag))
-                    )
+                var rows = CommandTree
+                    .Root.Options.Where(static flag => flag != CommandLine.Help)
+                    .Select(flag => (Name: Usage.NamesOf(flag) + KindOf(flag), Text: flag.Description + Default(flag)))
                     .ToList();
                 var width = rows.Max(row => row.Name.Length);
                 call.Output.Write("The following options can be passed to any command:\n\n");
@@ -82,10 +85,12 @@ internal static class VersionCommand
     /// </summary>
     private const string EtcdVersion = "3.7.1";
 
-    public static Command Definition { get; } =
-        new CtlCommand("version", "Prints the version of kvctl")
+    public static CtlCommand Definition { get; } =
+        new("version", "Prints the version of kvctl")
         {
             NeedsCluster = false,
+            Effect = Effect.Reads,
+            Formats = Formats.Unchecked,
             Run = call =>
             {
                 var version =

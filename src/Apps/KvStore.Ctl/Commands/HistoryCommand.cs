@@ -25,23 +25,22 @@ internal sealed class HistoryCommand(Invocation call, ByteString key, ValueDispl
     private long _lease;
     private long _printed;
 
-    public static Command Definition { get; } =
-        new CtlCommand("history", "Shows what each revision changed in a key, back to the last compaction", "<key>")
+    private static Flag<long> RevFlag => Flag.Integer("--rev", "0", "Begin with the key as it was at this revision");
+
+    public static CtlCommand Definition { get; } =
+        new("history", "Shows what each revision changed in a key, back to the last compaction", "<key>")
         {
-            Flags = () =>
-                [
-                    Flag.Integer("--rev", "0", "Begin with the key as it was at this revision"),
-                    .. ValueDisplay.DetailFlags(),
-                ],
+            Example = "/app/colour",
+            Flags = () => [RevFlag, .. ValueDisplay.DetailFlags],
+            Effect = Effect.Reads,
             Run = RunAsync,
         };
 
     private static Task RunAsync(Invocation call)
     {
-        if (call.Arguments.Count != 1)
-            throw new CtlException(ExitCode.BadArguments, "history command needs one argument as key");
+        call.RequireArguments(1, "history command needs one argument as key");
         var command = new HistoryCommand(call, GoText.ToBytes(call.Arguments[0]), new ValueDisplay(call.Line, call));
-        return command.PrintAsync(Math.Max(1, call.Line.GetValue<long>("--rev")));
+        return command.PrintAsync(Math.Max(1, call.Value(RevFlag)));
     }
 
     private async Task PrintAsync(long from)

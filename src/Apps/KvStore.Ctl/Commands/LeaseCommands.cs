@@ -5,40 +5,35 @@ namespace KvStore.Ctl;
 
 internal static class LeaseCommands
 {
-    public static Command Group { get; } =
+    private static Flag<bool> OnceFlag =>
+        Flag.Boolean("--once", "Resets the keep-alive time to its original value and cobrautl.Exits immediately");
+    private static Flag<bool> KeysFlag => Flag.Boolean("--keys", "Get keys attached to this lease");
+
+    public static CommandGroup Group { get; } =
         new("lease", "Lease related commands")
         {
-            Subcommands =
+            new CtlCommand("grant", "Creates leases", "<ttl>") { Run = GrantAsync },
+            new CtlCommand("keep-alive", "Keeps leases alive (renew)", "[options] <leaseID>")
             {
-                new CtlCommand("grant", "Creates leases", "<ttl>") { Run = GrantAsync },
-                new CtlCommand("keep-alive", "Keeps leases alive (renew)", "[options] <leaseID>")
-                {
-                    Flags = () =>
-                        [
-                            Flag.Boolean(
-                                "--once",
-                                "Resets the keep-alive time to its original value and cobrautl.Exits immediately"
-                            ),
-                        ],
-                    HasTimeout = false,
-                    Run = KeepAliveAsync,
-                },
-                new CtlCommand("list", "List all active leases") { Run = ListAsync },
-                new CtlCommand("revoke", "Revokes leases", "<leaseID>") { Run = RevokeAsync },
-                new CtlCommand("timetolive", "Get lease information", "<leaseID> [options]")
-                {
-                    Flags = () => [Flag.Boolean("--keys", "Get keys attached to this lease")],
-                    Run = TimeToLiveAsync,
-                },
+                Flags = () => [OnceFlag],
+                HasTimeout = false,
+                Run = KeepAliveAsync,
+            },
+            new CtlCommand("list", "List all active leases") { Effect = Effect.Reads, Run = ListAsync },
+            new CtlCommand("revoke", "Revokes leases", "<leaseID>") { Run = RevokeAsync },
+            new CtlCommand("timetolive", "Get lease information", "<leaseID> [options]")
+            {
+                Flags = () => [KeysFlag],
+                Effect = Effect.Reads,
+                Run = TimeToLiveAsync,
             },
         };
 
     private static async Task GrantAsync(Invocation call)
     {
-        if (call.Arguments.Count != 1)
-            throw new CtlException(ExitCode.BadArguments, "lease grant command needs TTL argument");
+        call.RequireArguments(1, "lease grant command needs TTL argument");
         if (!GoNumbers.TryParseInt64(call.Arguments[0], 10, out var ttl, out var error))
-            throw new CtlException(ExitCode.BadArguments, $"bad TTL ({error})");
+            throw CtlException.BadArguments($"bad TTL ({error})");
         var answer = await Or(
             "failed to grant lease",
             call.Client.Lease.GrantAsync(new LeaseGrantRequest { TTL = ttl }, call.Stopping)
@@ -48,8 +43,7 @@ internal static class LeaseCommands
 
     private static async Task RevokeAsync(Invocation call)
     {
-        if (call.Arguments.Count != 1)
-            throw new CtlException(ExitCode.BadArguments, "lease revoke command needs 1 argument");
+        call.RequireArguments(1, "lease revoke command needs 1 argument");
         var id = Ids.Lease(call.Arguments[0]);
         var answer = await Or(
             "failed to revoke lease",
@@ -60,13 +54,8 @@ internal static class LeaseCommands
 
     private static async Task TimeToLiveAsync(Invocation call)
     {
-        if (call.Arguments.Count != 1)
-            throw new CtlException(ExitCode.BadArguments, "lease timetolive command needs lease ID as argument");
-        var request = new LeaseTimeToLiveRequest
-        {
-            ID = Ids.Lease(call.Arguments[0]),
-            Keys = call.Line.GetValue<bool>("--keys"),
-        };
+        call.RequireArguments(1, "lease timetolive command needs lease ID as argument");
+        var request = new LeaseTimeToLiveRequest { ID = Ids.Lease(call.Arguments[0]), Keys = call.Value(KeysFlag) };
         var answer = await OrBadConnection(call.Client.Lease.TimeToLiveAsync(request, call.Stopping));
         call.Printer.TimeToLive(answer, request.Keys);
     }
@@ -76,10 +65,9 @@ internal static class LeaseCommands
 
     private static async Task KeepAliveAsync(Invocation call)
     {
-        if (call.Arguments.Count != 1)
-            throw new CtlException(ExitCode.BadArguments, "lease keep-alive command needs lease ID as argument");
+        call.RequireArguments(1, "lease keep-alive command needs lease ID as argument");
         var id = Ids.Lease(call.Arguments[0]);
-        if (call.Line.GetValue<bool>("--once"))
+        if (call.Value(OnceFlag))
         {
             call.Printer.KeepAlive(await OrBadConnection(call.Client.Lease.KeepAliveOnceAsync(id, call.Stopping)));
             return;

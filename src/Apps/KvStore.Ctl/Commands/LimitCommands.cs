@@ -7,53 +7,58 @@ namespace KvStore.Ctl;
 /// <summary>`kvctl limit`: quotas and rate limits per key prefix, which etcd lacks.</summary>
 internal static class LimitCommands
 {
-    private const string Keys = "--keys";
-    private const string Bytes = "--bytes";
-    private const string Rate = "--writes-per-second";
-    private const string ByteRate = "--bytes-per-second";
+    private static Flag<long> BytesFlag =>
+        Flag.SizeLimit(
+            "--bytes",
+            "Maximum size of the keys and their latest values, such as 512MB or 2GiB (0: unlimited)"
+        );
+    private static Flag<long> BytesPerSecondFlag =>
+        Flag.SizeLimit(
+            "--bytes-per-second",
+            "Maximum size of the keys and values that are put per second on each member, such as 1MB (0: unlimited)"
+        );
+    private static Flag<long> KeysFlag => Flag.CountLimit("--keys", "Maximum number of keys (0: unlimited)");
+    private static Flag<long> WritesPerSecondFlag =>
+        Flag.CountLimit("--writes-per-second", "Maximum number of puts per second on each member (0: unlimited)");
 
-    public static Command Group { get; } =
+    public static CommandGroup Group { get; } =
         new("limit", "Limits the keys, bytes and writes of prefixes (KvStore only)")
         {
-            Subcommands =
+            new CtlCommand("list", "Lists all limits and how much of them is used")
             {
-                new CtlCommand("list", "Lists all limits and how much of them is used") { Run = ListAsync },
-                new CtlCommand("remove", "Removes the limit of a prefix", "<prefix>") { Run = RemoveAsync },
-                new CtlCommand("set", "Sets the limit of a prefix; figures without a flag stay as they are", "<prefix>")
-                {
-                    Flags = static () =>
-                        [
-                            Flag.SizeLimit(
-                                Bytes,
-                                "Maximum size of the keys and their latest values, such as 512MB or 2GiB (0: unlimited)"
-                            ),
-                            Flag.SizeLimit(
-                                ByteRate,
-                                "Maximum size of the keys and values that are put per second on each member, such as 1MB (0: unlimited)"
-                            ),
-                            Flag.CountLimit(Keys, "Maximum number of keys (0: unlimited)"),
-                            Flag.CountLimit(Rate, "Maximum number of puts per second on each member (0: unlimited)"),
-                        ],
-                    Run = SetAsync,
-                },
+                Example = "-w table",
+                Effect = Effect.Reads,
+                Run = ListAsync,
+            },
+            new CtlCommand("remove", "Removes the limit of a prefix", "<prefix>")
+            {
+                Example = "/app/",
+                Formats = Formats.All,
+                Run = RemoveAsync,
+            },
+            new CtlCommand("set", "Sets the limit of a prefix; figures without a flag stay as they are", "<prefix>")
+            {
+                Example = "/app/ --keys 100000 --bytes 512MB",
+                Flags = () => [BytesFlag, BytesPerSecondFlag, KeysFlag, WritesPerSecondFlag],
+                Formats = Formats.All,
+                Run = SetAsync,
             },
         };
 
     private static async Task SetAsync(Invocation call)
     {
         var request = new LimitSetRequest { Prefix = PrefixOf(call) };
-        if (call.Line.IsGiven(Keys))
-            request.Keys = call.Line.GetValue<long>(Keys);
-        if (call.Line.IsGiven(Bytes))
-            request.Bytes = call.Line.GetValue<long>(Bytes);
-        if (call.Line.IsGiven(Rate))
-            request.WritesPerSecond = call.Line.GetValue<long>(Rate);
-        if (call.Line.IsGiven(ByteRate))
-            request.BytesPerSecond = call.Line.GetValue<long>(ByteRate);
+        if (call.IsGiven(KeysFlag))
+            request.Keys = call.Value(KeysFlag);
+        if (call.IsGiven(BytesFlag))
+            request.Bytes = call.Value(BytesFlag);
+        if (call.IsGiven(WritesPerSecondFlag))
+            request.WritesPerSecond = call.Value(WritesPerSecondFlag);
+        if (call.IsGiven(BytesPerSecondFlag))
+            request.BytesPerSecond = call.Value(BytesPerSecondFlag);
         if (!request.HasKeys && !request.HasBytes && !request.HasWritesPerSecond && !request.HasBytesPerSecond)
-            throw new CtlException(
-                ExitCode.BadArguments,
-                $"limit set command needs {Keys}, {Bytes}, {Rate} or {ByteRate}"
+            throw CtlException.BadArguments(
+                "limit set command needs --keys, --bytes, --writes-per-second or --bytes-per-second"
             );
         var printer = call.Printer;
         var answer = await ExplainedAsync(call.Client.Limits.SetAsync(request, call.Stopping));
@@ -71,8 +76,7 @@ internal static class LimitCommands
 
     private static async Task ListAsync(Invocation call)
     {
-        if (call.Arguments.Count != 0)
-            throw new CtlException(ExitCode.BadArguments, "limit list command accepts no arguments");
+        call.RequireArguments(0, "limit list command accepts no arguments");
         var answer = await ExplainedAsync(call.Client.Limits.ListAsync(call.Stopping));
         call.Printer.Limits(answer, answer.Limits);
     }
@@ -80,10 +84,7 @@ internal static class LimitCommands
     private static ByteString PrefixOf(Invocation call) =>
         call.Arguments is [var prefix]
             ? GoText.ToBytes(prefix)
-            : throw new CtlException(
-                ExitCode.BadArguments,
-                $"limit {call.Command.Name} command needs one prefix as its argument"
-            );
+            : throw CtlException.BadArguments($"limit {call.Command.Name} command needs one prefix as its argument");
 
     private static async Task<T> ExplainedAsync<T>(Task<T> answer)
     {

@@ -10,24 +10,26 @@ namespace KvStore.Ctl;
 /// <summary>Holds a lock until a signal, or while a program runs. Returns the exit code of the program.</summary>
 internal static class LockCommand
 {
-    public static Command Definition { get; } =
-        new CtlCommand("lock", "Acquires a named lock", "<lockname> [exec-command arg1 arg2 ...]")
+    private static Flag<long> TtlFlag => Flag.Integer("--ttl", "10", "timeout for session");
+
+    public static CtlCommand Definition { get; } =
+        new("lock", "Acquires a named lock", "<lockname> [exec-command arg1 arg2 ...]")
         {
-            Flags = () => [Flag.Integer("--ttl", "10", "timeout for session")],
+            Flags = () => [TtlFlag],
             HasTimeout = false,
             HoldsLock = true,
+
+            // With a program to run, `lock` prints nothing.
+            IsSilent = static line => line.GetRequiredValue(CtlCommand.Words).Count > 1,
             Run = RunAsync,
         };
 
     private static async Task RunAsync(Invocation call)
     {
         if (call.Arguments.Count == 0)
-            throw new CtlException(
-                ExitCode.BadArguments,
-                "lock takes a lock name argument and an optional command to execute"
-            );
+            throw CtlException.BadArguments("lock takes a lock name argument and an optional command to execute");
         SystemLimits.CheckProgram(call.Arguments[1..], call.Environment.HostSystem);
-        var ttl = call.Line.GetValue<long>("--ttl");
+        var ttl = call.Value(TtlFlag);
         var name = GoText.ToBytes(call.Arguments[0]);
         var acquired = await Waiting.AcquireAsync(
             call,
@@ -94,10 +96,12 @@ internal static class LockCommand
 
 internal static class ElectCommand
 {
-    public static Command Definition { get; } =
-        new CtlCommand("elect", "Observes and participates in leader election", "<election-name> [proposal]")
+    private static Flag<bool> ListenFlag => Flag.Boolean("--listen", "observation mode", letter: 'l');
+
+    public static CtlCommand Definition { get; } =
+        new("elect", "Observes and participates in leader election", "<election-name> [proposal]")
         {
-            Flags = () => [Flag.Boolean("--listen", "observation mode", letter: 'l')],
+            Flags = () => [ListenFlag],
             HasTimeout = false,
             HoldsLock = true,
             Run = RunAsync,
@@ -106,18 +110,13 @@ internal static class ElectCommand
     private static Task RunAsync(Invocation call)
     {
         if (call.Arguments.Count is not (1 or 2))
-            throw new CtlException(
-                ExitCode.BadArguments,
-                "elect takes one election name argument and an optional proposal argument"
-            );
-        var isListening = call.Line.GetValue<bool>("--listen");
+            throw CtlException.BadArguments("elect takes one election name argument and an optional proposal argument");
+        var isListening = call.Value(ListenFlag);
         if (call.Arguments.Count == 1)
             return isListening
                 ? ObserveAsync(call)
-                : throw new CtlException(ExitCode.BadArguments, "no proposal argument but -l not set");
-        return !isListening
-            ? CampaignAsync(call)
-            : throw new CtlException(ExitCode.BadArguments, "proposal given but -l is set");
+                : throw CtlException.BadArguments("no proposal argument but -l not set");
+        return !isListening ? CampaignAsync(call) : throw CtlException.BadArguments("proposal given but -l is set");
     }
 
     private static async Task ObserveAsync(Invocation call)

@@ -23,7 +23,9 @@ internal sealed class LongCall(KvClient client)
     /// </summary>
     public Task<T> RunAsync<T>(Invocation call, string activity, Func<KvClient, CancellationToken, Task<T>> send)
     {
-        var work = call.Line.IsGiven("--command-timeout") ? send(client, call.Stopping) : RunAsync(send, call.Stopping);
+        var work = call.IsGiven(GlobalFlags.CommandTimeoutFlag)
+            ? send(client, call.Stopping)
+            : RunAsync(send, call.Stopping);
         return call.Progress.WhileAsync(work, ProgressLine.Elapsed(activity));
     }
 

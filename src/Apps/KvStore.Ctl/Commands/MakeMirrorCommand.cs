@@ -19,59 +19,73 @@ internal static class MakeMirrorCommand
     /// </summary>
     private static readonly TimeSpan _answerTimeout = TimeSpan.FromSeconds(5);
 
-    public static Command Definition { get; } =
-        new CtlCommand("make-mirror", "Makes a mirror at the destination etcd cluster", "[options] <destination>")
+    private static Flag<string> DestCacertFlag =>
+        Flag.Text("--dest-cacert", "", "Verify certificates of TLS enabled secure servers using this CA bundle");
+    private static Flag<string> DestCertFlag =>
+        Flag.Text(
+            "--dest-cert",
+            "",
+            "Identify secure client using this TLS certificate file for the destination cluster"
+        );
+    private static Flag<bool> DestInsecureTransportFlag =>
+        Flag.Boolean("--dest-insecure-transport", "Disable transport security for client connections", standard: true);
+    private static Flag<string> DestKeyFlag =>
+        Flag.Text("--dest-key", "", "Identify secure client using this TLS key file");
+    private static Flag<string> DestPasswordFlag =>
+        Flag.Text(
+            "--dest-password",
+            "",
+            "Destination password for authentication (if this option is used, --user option shouldn't include password)"
+        );
+    private static Flag<string> DestPrefixFlag =>
+        Flag.Text(
+            "--dest-prefix",
+            "",
+            "destination prefix to mirror a prefix to a different prefix in the destination cluster"
+        );
+    private static Flag<string> DestUserFlag =>
+        Flag.Text(
+            "--dest-user",
+            "",
+            "Destination username[:password] for authentication (prompt if password is not supplied)"
+        );
+    private static Flag<long> MaxTxnOpsFlag =>
+        Flag.Integer(
+            "--max-txn-ops",
+            "128",
+            "Maximum number of operations permitted in a transaction during syncing updates."
+        );
+    private static Flag<bool> NoDestPrefixFlag =>
+        Flag.Boolean("--no-dest-prefix", "mirror key-values to the root of the destination cluster");
+    private static Flag<string> PrefixFlag => Flag.Text("--prefix", "", "Key-value prefix to mirror");
+    private static Flag<long> RevFlag => Flag.Integer("--rev", "0", "Specify the kv revision to start to mirror");
+
+    public static CtlCommand Definition { get; } =
+        new("make-mirror", "Makes a mirror at the destination etcd cluster", "[options] <destination>")
         {
             Flags = () =>
                 [
-                    Flag.Text(
-                        "--dest-cacert",
-                        "",
-                        "Verify certificates of TLS enabled secure servers using this CA bundle"
-                    ),
-                    Flag.Text(
-                        "--dest-cert",
-                        "",
-                        "Identify secure client using this TLS certificate file for the destination cluster"
-                    ),
-                    Flag.Boolean(
-                        "--dest-insecure-transport",
-                        "Disable transport security for client connections",
-                        standard: true
-                    ),
-                    Flag.Text("--dest-key", "", "Identify secure client using this TLS key file"),
-                    Flag.Text(
-                        "--dest-password",
-                        "",
-                        "Destination password for authentication (if this option is used, --user option shouldn't include password)"
-                    ),
-                    Flag.Text(
-                        "--dest-prefix",
-                        "",
-                        "destination prefix to mirror a prefix to a different prefix in the destination cluster"
-                    ),
-                    Flag.Text(
-                        "--dest-user",
-                        "",
-                        "Destination username[:password] for authentication (prompt if password is not supplied)"
-                    ),
-                    Flag.Integer(
-                        "--max-txn-ops",
-                        "128",
-                        "Maximum number of operations permitted in a transaction during syncing updates."
-                    ),
-                    Flag.Boolean("--no-dest-prefix", "mirror key-values to the root of the destination cluster"),
-                    Flag.Text("--prefix", "", "Key-value prefix to mirror"),
-                    Flag.Integer("--rev", "0", "Specify the kv revision to start to mirror"),
+                    DestCacertFlag,
+                    DestCertFlag,
+                    DestInsecureTransportFlag,
+                    DestKeyFlag,
+                    DestPasswordFlag,
+                    DestPrefixFlag,
+                    DestUserFlag,
+                    MaxTxnOpsFlag,
+                    NoDestPrefixFlag,
+                    PrefixFlag,
+                    RevFlag,
                 ],
             HasTimeout = false,
+            Formats = Formats.Ignored,
+            NeedsSystemAuthorities = NeedsSystemAuthorities,
             Run = RunAsync,
         };
 
     private static async Task RunAsync(Invocation call)
     {
-        if (call.Arguments.Count != 1)
-            throw new CtlException(ExitCode.BadArguments, "make-mirror takes one destination argument");
+        call.RequireArguments(1, "make-mirror takes one destination argument");
         var plan = PlanOf(call.Line);
         using var destination = new KvClient(DestinationOf(call));
         call.WaitAtBusyMembers();
@@ -106,47 +120,45 @@ internal static class MakeMirrorCommand
         }
     }
 
+    private static bool NeedsSystemAuthorities(ParseResult line) =>
+        !SystemAuthorities.HasOwnTrust(line.Value(DestCacertFlag), line.Value(DestCertFlag), skipsVerification: false)
+        || !SystemAuthorities.HasOwnTrust(line);
+
     private static MirrorPlan PlanOf(ParseResult flags)
     {
-        var prefix = flags.GetRequiredValue<string>("--prefix");
-        var destination = flags.GetRequiredValue<string>("--dest-prefix");
-        var isBare = flags.GetValue<bool>("--no-dest-prefix");
+        var prefix = flags.Value(PrefixFlag);
+        var destination = flags.Value(DestPrefixFlag);
+        var isBare = flags.Value(NoDestPrefixFlag);
         if (isBare && destination.Length > 0)
-            throw new CtlException(
-                ExitCode.BadArguments,
+            throw CtlException.BadArguments(
                 "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one"
             );
-        var operations = flags.GetValue<long>("--max-txn-ops");
+        var operations = flags.Value(MaxTxnOpsFlag);
         if (operations < 0)
-            throw new CtlException(ExitCode.BadArguments, $"--max-txn-ops must be 0 or more, not {operations}");
+            throw CtlException.BadArguments($"--max-txn-ops must be 0 or more, not {operations}");
         // As in etcdctl, 0 means no limit.
         var operationsMax = operations is 0 or > int.MaxValue ? int.MaxValue : (int)operations;
         // With --rev but no flag for the destination prefix, etcdctl strips the prefix. kvctl keeps the key names, as
         // without --rev.
         var renamed = isBare || destination.Length > 0 ? destination : prefix;
-        return new MirrorPlan(
-            GoText.ToBytes(prefix),
-            GoText.ToBytes(renamed),
-            flags.GetValue<long>("--rev"),
-            operationsMax
-        );
+        return new MirrorPlan(GoText.ToBytes(prefix), GoText.ToBytes(renamed), flags.Value(RevFlag), operationsMax);
     }
 
     private static KvClientOptions DestinationOf(Invocation call)
     {
         var flags = call.Line;
         var tls = new TlsFlags(
-            flags.GetRequiredValue<string>("--dest-cacert"),
-            flags.GetRequiredValue<string>("--dest-cert"),
-            flags.GetRequiredValue<string>("--dest-key"),
-            flags.GetValue<bool>("--dest-insecure-transport")
+            flags.Value(DestCacertFlag),
+            flags.Value(DestCertFlag),
+            flags.Value(DestKeyFlag),
+            flags.Value(DestInsecureTransportFlag)
         );
         return GlobalFlags.ClientOptionsOf(
             call.ClientOptions,
             GoText.ToUnicode(call.Arguments[0]),
             tls,
-            flags.GetRequiredValue<string>("--dest-user"),
-            flags.GetRequiredValue<string>("--dest-password"),
+            flags.Value(DestUserFlag),
+            flags.Value(DestPasswordFlag),
             () => call.AskPassword("Destination Password: ")
         );
     }

@@ -7,88 +7,81 @@ namespace KvStore.Ctl;
 
 internal static class MemberCommands
 {
-    private static readonly Option<string> _peerUrls = Flag.Text(
-        "--peer-urls",
-        "",
-        "comma separated peer URLs for the new member."
-    );
+    private static Flag<bool> LearnerFlag => Flag.Boolean("--learner", "indicates if the new member is raft learner");
 
-    private static readonly Option<bool> _autoPromote = Flag.Boolean(
-        "--auto-promote",
-        "promote the learner automatically when it has started and caught up"
-    );
+    private static Flag<string> PeerUrlsFlag =>
+        Flag.Text("--peer-urls", "", "comma separated peer URLs for the new member.");
 
-    public static Option<bool> ReadReplica { get; } =
+    private static Flag<bool> AutoPromoteFlag =>
+        Flag.Boolean("--auto-promote", "promote the learner automatically when it has started and caught up");
+
+    public static Flag<bool> ReadReplica =>
         Flag.Boolean("--read-replica", "the member serves every call, but has no vote (KvStore only)");
 
-    public static Command Group { get; } =
+    public static CommandGroup Group { get; } =
         new("member", "Membership related commands")
         {
-            Subcommands =
+            new CtlCommand("add", "Adds a member into the cluster", "<memberName> [options]")
             {
-                new CtlCommand("add", "Adds a member into the cluster", "<memberName> [options]")
-                {
-                    Flags = () =>
-                        [
-                            Flag.Boolean("--learner", "indicates if the new member is raft learner"),
-                            _peerUrls,
-                            _autoPromote,
-                            ReadReplica,
-                        ],
-                    Run = AddAsync,
-                },
-                MemberMachineCommands.Configure,
-                MemberMachineCommands.Install,
-                new CtlCommand("list", "Lists all members in the cluster")
-                {
-                    Flags = () =>
-                        [Flag.Text("--consistency", "l", "Linearizable(l) or Serializable(s)", values: ["l", "s"])],
-                    Run = ListAsync,
-                },
-                new CtlCommand("promote", "Promotes a non-voting member in the cluster", "<memberID>")
-                {
-                    Run = PromoteAsync,
-                },
-                MemberRecoverCommand.Definition,
-                MemberReplaceCommand.Definition,
-                new CtlCommand("remove", "Removes a member from the cluster", "<memberID>") { Run = RemoveAsync },
-                MemberTrustCommand.Definition,
-                new CtlCommand("update", "Updates a member in the cluster", "<memberID> [options]")
-                {
-                    Flags = () => [_peerUrls, ReadReplica],
-                    Run = UpdateAsync,
-                },
+                Flags = () => [LearnerFlag, PeerUrlsFlag, AutoPromoteFlag, ReadReplica],
+                Formats = Formats.SimpleJsonAndProtobuf,
+                Run = AddAsync,
+            },
+            MemberMachineCommands.Configure,
+            MemberMachineCommands.Install,
+            new CtlCommand("list", "Lists all members in the cluster")
+            {
+                Flags = () => [Consistency.Flag],
+                Effect = Effect.Reads,
+                Run = ListAsync,
+            },
+            new CtlCommand("promote", "Promotes a non-voting member in the cluster", "<memberID>")
+            {
+                Formats = Formats.SimpleJsonAndProtobuf,
+                Run = PromoteAsync,
+            },
+            MemberRecoverCommand.Definition,
+            MemberReplaceCommand.Definition,
+            new CtlCommand("remove", "Removes a member from the cluster", "<memberID>")
+            {
+                Formats = Formats.SimpleJsonAndProtobuf,
+                Run = RemoveAsync,
+            },
+            MemberTrustCommand.Definition,
+            new CtlCommand("update", "Updates a member in the cluster", "<memberID> [options]")
+            {
+                Flags = () => [PeerUrlsFlag, ReadReplica],
+                Formats = Formats.SimpleJsonAndProtobuf,
+                Run = UpdateAsync,
             },
         };
 
     private static async Task AddAsync(Invocation call)
     {
         if (call.Arguments.Count < 1)
-            throw new CtlException(ExitCode.BadArguments, "member name not provided");
+            throw CtlException.BadArguments("member name not provided");
         if (call.Arguments.Count > 1)
-            throw new CtlException(
-                ExitCode.BadArguments,
+            throw CtlException.BadArguments(
                 call.Arguments[1].Contains("://", StringComparison.Ordinal)
                     ? $"too many arguments, did you mean --peer-urls={call.Arguments[1]}"
                     : "too many arguments"
             );
-        var request = new MemberAddRequest { IsLearner = call.Line.GetValue<bool>("--learner") };
+        var request = new MemberAddRequest { IsLearner = call.Value(LearnerFlag) };
         request.PeerURLs.AddRange(Urls(call));
-        var isReplica = call.Line.GetValue(ReadReplica);
-        if (isReplica && call.Line.GetValue(_autoPromote))
-            throw new CtlException(
-                ExitCode.BadArguments,
+        var isReplica = call.Value(ReadReplica);
+        if (isReplica && call.Value(AutoPromoteFlag))
+            throw CtlException.BadArguments(
                 "a read replica is not promoted; leave out --auto-promote or --read-replica"
             );
-        if (call.Line.GetValue<bool>("--auto-promote") && !request.IsLearner)
-            throw new CtlException(ExitCode.BadArguments, "--auto-promote needs --learner");
+        if (call.Value(AutoPromoteFlag) && !request.IsLearner)
+            throw CtlException.BadArguments("--auto-promote needs --learner");
         MemberAddResponse answer;
         if (isReplica)
         {
             var replica = new SetReplicaRequest { PeerUrls = { request.PeerURLs }, IsReadReplica = true };
             answer = Added(await SetReplicaAsync(call.Client, replica, call.Stopping));
         }
-        else if (call.Line.GetValue(_autoPromote))
+        else if (call.Value(AutoPromoteFlag))
         {
             answer = Added(
                 await call.Client.Cluster.JoinAsync(new() { PeerUrls = { request.PeerURLs } }, call.Stopping)
@@ -101,13 +94,7 @@ internal static class MemberCommands
 
         call.Printer.MemberAdd(answer);
         if (call.Printer is SimplePrinter)
-            WriteEnvironment(
-                call,
-                call.Arguments[0],
-                call.Line.GetRequiredValue<string>("--peer-urls"),
-                answer.Member.ID,
-                answer.Members
-            );
+            WriteEnvironment(call, call.Arguments[0], call.Value(PeerUrlsFlag), answer.Member.ID, answer.Members);
     }
 
     private static MemberAddResponse Added(JoinResponse answer) =>
@@ -160,12 +147,7 @@ internal static class MemberCommands
 
     private static async Task ListAsync(Invocation call)
     {
-        var linearizable = call.Line.GetRequiredValue<string>("--consistency") switch
-        {
-            "l" => true,
-            "s" => false,
-            var other => throw new CtlException(ExitCode.BadFeature, $"unknown consistency flag {GoText.Quote(other)}"),
-        };
+        var linearizable = !Consistency.IsSerializable(call.Line);
         call.Printer.MemberList(
             await call.Client.Cluster.ListAsync(new MemberListRequest { Linearizable = linearizable }, call.Stopping)
         );
@@ -192,16 +174,13 @@ internal static class MemberCommands
     private static async Task UpdateAsync(Invocation call)
     {
         var id = OnlyId(call);
-        if (call.Line.IsGiven(ReadReplica.Name))
+        if (call.IsGiven(ReadReplica))
         {
-            if (call.Line.IsGiven(_peerUrls.Name))
-                throw new CtlException(
-                    ExitCode.BadArguments,
-                    "change --peer-urls and --read-replica one after the other"
-                );
+            if (call.IsGiven(PeerUrlsFlag))
+                throw CtlException.BadArguments("change --peer-urls and --read-replica one after the other");
             var set = await SetReplicaAsync(
                 call.Client,
-                new() { MemberId = id, IsReadReplica = call.Line.GetValue(ReadReplica) },
+                new() { MemberId = id, IsReadReplica = call.Value(ReadReplica) },
                 call.Stopping
             );
             call.Printer.MemberUpdate(id, new MemberUpdateResponse { Header = set.Header, Members = { set.Members } });
@@ -216,10 +195,10 @@ internal static class MemberCommands
     private static ulong OnlyId(Invocation call) =>
         call.Arguments.Count == 1
             ? Ids.Member(call.Arguments[0])
-            : throw new CtlException(ExitCode.BadArguments, "member ID is not provided");
+            : throw CtlException.BadArguments("member ID is not provided");
 
     private static string[] Urls(Invocation call) =>
-        call.Line.GetRequiredValue<string>("--peer-urls") is { Length: > 0 } urls
+        call.Value(PeerUrlsFlag) is { Length: > 0 } urls
             ? [.. urls.Split(',').Select(url => GoText.ToUnicode(FoundingFlags.PeerUrl(url)))]
-            : throw new CtlException(ExitCode.BadArguments, "member peer urls not provided");
+            : throw CtlException.BadArguments("member peer urls not provided");
 }

@@ -14,7 +14,7 @@ internal static class MemberRelease
     /// terminal gets it.
     /// </summary>
     public static bool IsWanted(Invocation call) =>
-        call.Line.GetValue<bool>("--release")
+        call.Value(EndpointCommands.ReleaseFlag)
         || (
             call.Environment.PrintsToTerminal && ProgramName.Current == ProgramName.Own && call.Printer is TablePrinter
         );

@@ -21,25 +21,28 @@ internal static class MemberReplaceCommand
     /// </summary>
     private static readonly TimeSpan _retryTimeout = TimeSpan.FromSeconds(60);
 
-    public static Command Definition { get; } =
-        new CtlCommand(
+    private static Flag<string> NameFlag =>
+        Flag.Text("--name", "", "name of the new member (empty: member-ID, with the ID of the new member)");
+
+    public static CtlCommand Definition { get; } =
+        new(
             "replace",
             "Replaces a voting member by a new one in one step; safe to repeat",
             "<memberID or name> <new peer URLs> [options]"
         )
         {
-            Flags = () =>
-                [Flag.Text("--name", "", "name of the new member (empty: member-ID, with the ID of the new member)")],
+            Example = "member3 https://10.0.0.4:2380 --name member4",
+            Flags = () => [NameFlag],
+            Formats = Formats.All,
             Run = RunAsync,
         };
 
     private static async Task RunAsync(Invocation call)
     {
-        if (call.Arguments.Count != 2)
-            throw new CtlException(
-                ExitCode.BadArguments,
-                "member replace needs the ID or name of the old member and the peer URLs of the new one"
-            );
+        call.RequireArguments(
+            2,
+            "member replace needs the ID or name of the old member and the peer URLs of the new one"
+        );
         var urls = Urls(call.Arguments[1]);
         using var retrying = new RetryingClient(call, _retryTimeout);
         using var progress = new ReplacementProgress(call.Errors, call.ShowsProgress, call.Environment.Time);
@@ -98,9 +101,7 @@ internal static class MemberReplaceCommand
     {
         if (call.Printer is not SimplePrinter)
             return;
-        var name = call.Line.GetRequiredValue<string>("--name") is { Length: > 0 } given
-            ? given
-            : $"member-{added.ID:x}";
+        var name = call.Value(NameFlag) is { Length: > 0 } given ? given : $"member-{added.ID:x}";
         call.Output.Write($"Member {added.ID, 16:x} is added as a learner; start it with\n");
         MemberCommands.WriteEnvironment(call, name, call.Arguments[1], added.ID, members);
         call.Output.Flush();
@@ -119,7 +120,7 @@ internal static class MemberReplaceCommand
     private static string[] Urls(string text)
     {
         if (text.Length == 0)
-            throw new CtlException(ExitCode.BadArguments, "member peer urls not provided");
+            throw CtlException.BadArguments("member peer urls not provided");
         var urls = text.Split(',').Select(url => GoText.ToUnicode(FoundingFlags.PeerUrl(url)));
         return [.. urls.Order(StringComparer.Ordinal)];
     }
@@ -199,7 +200,7 @@ internal sealed record ReplacementState
             .ToList();
         return fitting.Count < 2
             ? fitting.FirstOrDefault()
-            : throw new CtlException(ExitCode.BadArguments, $"several members have the name {idOrName}; use the ID");
+            : throw CtlException.BadArguments($"several members have the name {idOrName}; use the ID");
     }
 
     /// <summary>

@@ -12,11 +12,15 @@ internal static class MigrateCommand
     /// <summary>The storage version that the server shows in its status.</summary>
     private const string StorageVersion = "3.7";
 
-    private static readonly Option<string> _target = Flag.Text(
-        "--target-version",
-        "",
-        "Target etcd version to migrate contents of data dir. Minimal value 3.5. Format \"X.Y\" for example 3.6."
-    );
+    private static Flag<bool> ForceFlag =>
+        Flag.Boolean("--force", "Has no effect; accepted for scripts written for etcdutl");
+
+    private static Flag<string> TargetFlag =>
+        Flag.Text(
+            "--target-version",
+            "",
+            "Target etcd version to migrate contents of data dir. Minimal value 3.5. Format \"X.Y\" for example 3.6."
+        );
 
     public static CtlCommand Definition { get; } =
         new(
@@ -25,23 +29,18 @@ internal static class MigrateCommand
             "--data-dir {dir} --target-version {X.Y}"
         )
         {
-            Flags = () =>
-                [
-                    DataDirectory.Flag,
-                    Flag.Boolean("--force", "Has no effect; accepted for scripts written for etcdutl"),
-                    _target,
-                    DataDirectory.Timeout,
-                    DataDirectory.WalFlag,
-                ],
-            HasTimeout = false,
+            Example = "--data-dir /var/lib/kvstore --target-version 3.7",
+            Flags = () => [DataDirectory.Flag, ForceFlag, TargetFlag, DataDirectory.Timeout, DataDirectory.WalFlag],
             NeedsCluster = false,
+            Formats = Formats.Ignored,
+            Needs = Needs.Store,
             Run = RunAsync,
         };
 
     private static async Task RunAsync(Invocation call)
     {
-        Required.Check(call, DataDirectory.Flag, _target);
-        var target = Version(call.Line.GetRequiredValue(_target));
+        Required.Check(call, DataDirectory.Flag, TargetFlag);
+        var target = Version(call.Value(TargetFlag));
         try
         {
             // As with etcdutl, the server must be stopped.
@@ -70,23 +69,17 @@ internal static class MigrateCommand
     {
         var parts = text.Split('.');
         if (parts.Length != 2)
-            throw new CtlException(
-                ExitCode.BadArguments,
-                $"wrong target version format, expected \"X.Y\", got {GoText.Quote(text)}"
-            );
+            throw CtlException.BadArguments($"wrong target version format, expected \"X.Y\", got {GoText.Quote(text)}");
         var numbers = new long[2];
         for (var index = 0; index < 2; index++)
         {
             if (!GoNumbers.TryParseInt64(parts[index], 10, out numbers[index], out var error))
-                throw new CtlException(ExitCode.BadArguments, $"failed to parse target version: {error}");
+                throw CtlException.BadArguments($"failed to parse target version: {error}");
         }
 
         var version = $"{numbers[0]}.{numbers[1]}";
         if (numbers[0] < 3 || (numbers[0] == 3 && numbers[1] < 5))
-            throw new CtlException(
-                ExitCode.BadArguments,
-                $"target version {GoText.Quote(version)} not supported. Minimal \"3.5\""
-            );
+            throw CtlException.BadArguments($"target version {GoText.Quote(version)} not supported. Minimal \"3.5\"");
         return version;
     }
 }

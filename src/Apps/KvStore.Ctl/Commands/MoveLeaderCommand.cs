@@ -4,19 +4,19 @@ namespace KvStore.Ctl;
 
 internal static class MoveLeaderCommand
 {
-    public static Command Definition { get; } =
-        new CtlCommand("move-leader", "Transfers leadership to another etcd cluster member.", "<transferee-member-id>")
+    public static CtlCommand Definition { get; } =
+        new("move-leader", "Transfers leadership to another etcd cluster member.", "<transferee-member-id>")
         {
+            Formats = Formats.SimpleJsonAndProtobuf,
             Run = RunAsync,
         };
 
     /// <summary>Only the leader can transfer its leadership, so this looks for it among the endpoints.</summary>
     private static async Task RunAsync(Invocation call)
     {
-        if (call.Arguments.Count != 1)
-            throw new CtlException(ExitCode.BadArguments, "move-leader command needs 1 argument");
+        call.RequireArguments(1, "move-leader command needs 1 argument");
         if (!GoNumbers.TryParseHexUInt64(call.Arguments[0], out var target, out var error))
-            throw new CtlException(ExitCode.BadArguments, error);
+            throw CtlException.BadArguments(error);
         foreach (var endpoint in call.Endpoints)
         {
             using var client = call.ClientOf(GoText.ToUnicode(endpoint));
@@ -31,9 +31,6 @@ internal static class MoveLeaderCommand
             return;
         }
 
-        throw new CtlException(
-            ExitCode.BadArguments,
-            $"no leader endpoint given at [{string.Join(' ', call.Endpoints)}]"
-        );
+        throw CtlException.BadArguments($"no leader endpoint given at [{string.Join(' ', call.Endpoints)}]");
     }
 }

@@ -8,35 +8,37 @@ namespace KvStore.Ctl;
 
 internal static class RoleCommands
 {
-    private static readonly Option<bool> _prefix = Flag.Boolean("--prefix", "grant a prefix permission");
-    private static readonly Option<bool> _fromKey = Flag.Boolean(
-        "--from-key",
-        "grant a permission of keys that are greater than or equal to the given key using byte compare"
-    );
+    private static Flag<bool> PrefixFlag => Flag.Boolean("--prefix", "grant a prefix permission");
+    private static Flag<bool> FromKeyFlag =>
+        Flag.Boolean(
+            "--from-key",
+            "grant a permission of keys that are greater than or equal to the given key using byte compare"
+        );
 
-    public static Command Group { get; } =
+    public static CommandGroup Group { get; } =
         new("role", "Role related commands")
         {
-            Subcommands =
+            new CtlCommand("add", "Adds a new role", "<role name>") { Run = AddAsync },
+            new CtlCommand("delete", "Deletes a role", "<role name>") { Run = DeleteAsync },
+            new CtlCommand("get", "Gets detailed information of a role", "<role name>")
             {
-                new CtlCommand("add", "Adds a new role", "<role name>") { Run = AddAsync },
-                new CtlCommand("delete", "Deletes a role", "<role name>") { Run = DeleteAsync },
-                new CtlCommand("get", "Gets detailed information of a role", "<role name>") { Run = GetAsync },
-                new CtlCommand(
-                    "grant-permission",
-                    "Grants a key to a role",
-                    "[options] <role name> <permission type> <key> [endkey]"
-                )
-                {
-                    Flags = () => [_fromKey, _prefix],
-                    Run = GrantAsync,
-                },
-                new CtlCommand("list", "Lists all roles") { Run = ListAsync },
-                new CtlCommand("revoke-permission", "Revokes a key from a role", "<role name> <key> [endkey]")
-                {
-                    Flags = () => [_fromKey, _prefix],
-                    Run = RevokeAsync,
-                },
+                Effect = Effect.Reads,
+                Run = GetAsync,
+            },
+            new CtlCommand(
+                "grant-permission",
+                "Grants a key to a role",
+                "[options] <role name> <permission type> <key> [endkey]"
+            )
+            {
+                Flags = () => [FromKeyFlag, PrefixFlag],
+                Run = GrantAsync,
+            },
+            new CtlCommand("list", "Lists all roles") { Effect = Effect.Reads, Run = ListAsync },
+            new CtlCommand("revoke-permission", "Revokes a key from a role", "<role name> <key> [endkey]")
+            {
+                Flags = () => [FromKeyFlag, PrefixFlag],
+                Run = RevokeAsync,
             },
         };
 
@@ -74,7 +76,7 @@ internal static class RoleCommands
 
     private static async Task AddAsync(Invocation call)
     {
-        Expect(call, 1, 1, "role add command requires role name as its argument");
+        call.RequireArguments(1, "role add command requires role name as its argument");
         var answer = await call.Client.Auth.RoleAddAsync(
             new AuthRoleAddRequest { Name = Unicode(call, 0) },
             call.Stopping
@@ -84,7 +86,7 @@ internal static class RoleCommands
 
     private static async Task DeleteAsync(Invocation call)
     {
-        Expect(call, 1, 1, "role delete command requires role name as its argument");
+        call.RequireArguments(1, "role delete command requires role name as its argument");
         var answer = await call.Client.Auth.RoleDeleteAsync(
             new AuthRoleDeleteRequest { Role = Unicode(call, 0) },
             call.Stopping
@@ -94,7 +96,7 @@ internal static class RoleCommands
 
     private static async Task GetAsync(Invocation call)
     {
-        Expect(call, 1, 1, "role get command requires role name as its argument");
+        call.RequireArguments(1, "role get command requires role name as its argument");
         var answer = await call.Client.Auth.RoleGetAsync(
             new AuthRoleGetRequest { Role = Unicode(call, 0) },
             call.Stopping
@@ -104,7 +106,7 @@ internal static class RoleCommands
 
     private static async Task ListAsync(Invocation call)
     {
-        Expect(call, 0, 0, "role list command requires no arguments");
+        call.RequireArguments(0, "role list command requires no arguments");
         var answer = await call.Client.Auth.RoleListAsync(new AuthRoleListRequest(), call.Stopping);
         if (answer.Roles.Count > 0 || call.Printer is not SimplePrinter)
             call.Printer.Confirm(answer, GoText.Of(string.Join('\n', answer.Roles)));
@@ -112,13 +114,17 @@ internal static class RoleCommands
 
     private static async Task GrantAsync(Invocation call)
     {
-        Expect(call, 3, 4, "role grant command requires role name, permission type, and key [endkey] as its argument");
+        call.RequireArguments(
+            3,
+            4,
+            "role grant command requires role name, permission type, and key [endkey] as its argument"
+        );
         var type = call.Arguments[1].ToUpperInvariant() switch
         {
             "READ" => Permission.Types.Type.Read,
             "WRITE" => Permission.Types.Type.Write,
             "READWRITE" => Permission.Types.Type.Readwrite,
-            _ => throw new CtlException(ExitCode.BadArguments, $"invalid permission type: {call.Arguments[1]}"),
+            _ => throw CtlException.BadArguments($"invalid permission type: {call.Arguments[1]}"),
         };
         var keys = Keys(call, 2);
         var request = new AuthRoleGrantPermissionRequest
@@ -137,7 +143,11 @@ internal static class RoleCommands
 
     private static async Task RevokeAsync(Invocation call)
     {
-        Expect(call, 2, 3, "role revoke-permission command requires role name and key [endkey] as its argument");
+        call.RequireArguments(
+            2,
+            3,
+            "role revoke-permission command requires role name and key [endkey] as its argument"
+        );
         var keys = Keys(call, 1);
         var request = new AuthRoleRevokePermissionRequest
         {
@@ -159,26 +169,19 @@ internal static class RoleCommands
 
     private static KeyArguments Keys(Invocation call, int first)
     {
-        var prefix = call.Line.GetValue<bool>("--prefix");
-        var fromKey = call.Line.GetValue<bool>("--from-key");
+        var prefix = call.Value(PrefixFlag);
+        var fromKey = call.Value(FromKeyFlag);
         var hasEnd = call.Arguments.Count > first + 1;
         if ((prefix || fromKey) && hasEnd)
-            throw new CtlException(
-                ExitCode.BadArguments,
+            throw CtlException.BadArguments(
                 $"unexpected endkey argument with --{(prefix ? "prefix" : "from-key")} flag"
             );
         if (prefix && fromKey)
-            throw new CtlException(ExitCode.BadArguments, "--from-key and --prefix flags are mutually exclusive");
+            throw CtlException.BadArguments("--from-key and --prefix flags are mutually exclusive");
         var end = hasEnd ? GoText.ToBytes(call.Arguments[first + 1]) : ByteString.Empty;
         var keys = KeyArguments.Of(GoText.ToBytes(call.Arguments[first]), end, prefix, fromKey);
         return keys.Key.IsEmpty ? keys with { Key = KeyArguments.Lowest } : keys;
     }
 
     private static string Unicode(Invocation call, int argument) => GoText.ToUnicode(call.Arguments[argument]);
-
-    private static void Expect(Invocation call, int least, int most, string complaint)
-    {
-        if (call.Arguments.Count < least || call.Arguments.Count > most)
-            throw new CtlException(ExitCode.BadArguments, complaint);
-    }
 }

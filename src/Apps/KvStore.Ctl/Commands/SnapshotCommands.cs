@@ -5,101 +5,51 @@ namespace KvStore.Ctl;
 
 internal static class SnapshotCommands
 {
-    public static Command Group { get; } =
+    private static Flag<string> FormatFlag => Flag.Text("--format", "etcd", "Format of the file; etcd is the only one");
+    private static Flag<bool> VerifyFlag =>
+        Flag.Boolean(
+            "--verify",
+            "Fail if a restore would refuse the file: check its SHA-256 and all records (KvStore only)"
+        );
+
+    public static CtlCommand Save { get; } =
+        new("save", "Stores an etcd node backend snapshot to a given file", "<filename>")
+        {
+            Flags = () => [FormatFlag],
+            // The time depends on the size of the data, so only an explicit timeout applies.
+            HasTimeout = false,
+            Effect = Effect.ReadsMuch,
+            Formats = Formats.Ignored,
+            Run = SaveAsync,
+        };
+
+    public static CommandGroup Group { get; } =
         new("snapshot", "Manages etcd node snapshots")
         {
-            Subcommands =
+            SnapshotRestoreCommand.Bump,
+            SnapshotRestoreCommand.Definition,
+            Save,
+            new CtlCommand("status", "Gets backend snapshot status of a given file", "<filename>")
             {
-                new CtlCommand(
-                    "bump",
-                    "Prints a --bump-revision that raises the revision by the clock (KvStore only)",
-                    "<filename>"
-                )
-                {
-                    Flags = () =>
-                        [
-                            Flag.Unsigned(
-                                "--above",
-                                "0",
-                                "The highest revision that clients saw; needed if a clock is or was wrong, or if it has 16 digits"
-                            ),
-                            Flag.Boolean(
-                                "--skip-hash-check",
-                                "Ignore snapshot integrity hash value (required if copied from data directory)"
-                            ),
-                        ],
-                    HasTimeout = false,
-                    NeedsCluster = false,
-                    Run = SnapshotRestoreCommand.BumpAsync,
-                },
-                new CtlCommand(
-                    "restore",
-                    "Restores a snapshot of KvStore or etcd to the data directory of a new cluster",
-                    "<filename> [--data-dir {output dir}]"
-                )
-                {
-                    Flags = () =>
-                        [
-                            Flag.Unsigned(
-                                "--bump-revision",
-                                "0",
-                                "How much to increase the latest revision after restore"
-                            ),
-                            .. RestoreTarget.Flags,
-                            Flag.Unsigned(
-                                "--initial-memory-map-size",
-                                "10737418240",
-                                "Has no effect: KvStore uses RocksDB, not bbolt"
-                            ),
-                            Flag.Boolean(
-                                "--mark-compacted",
-                                "Mark the latest revision after restore as the point of scheduled compaction (required if --bump-revision > 0, disallowed otherwise)"
-                            ),
-                            Flag.Boolean(
-                                "--skip-hash-check",
-                                "Ignore snapshot integrity hash value (required if copied from data directory)"
-                            ),
-                        ],
-                    HasTimeout = false,
-                    NeedsCluster = false,
-                    Run = SnapshotRestoreCommand.RunAsync,
-                },
-                new CtlCommand("save", "Stores an etcd node backend snapshot to a given file", "<filename>")
-                {
-                    Flags = () => [Flag.Text("--format", "etcd", "Format of the file; etcd is the only one")],
-                    // The time depends on the size of the data, so only an explicit timeout applies.
-                    HasTimeout = false,
-                    Run = SaveAsync,
-                },
-                new CtlCommand("status", "Gets backend snapshot status of a given file", "<filename>")
-                {
-                    Flags = () =>
-                        [
-                            Flag.Boolean(
-                                "--verify",
-                                "Fail if a restore would refuse the file: check its SHA-256 and all records (KvStore only)"
-                            ),
-                        ],
-                    HasTimeout = false,
-                    NeedsCluster = false,
-                    Run = StatusAsync,
-                },
+                Example = "backup.db --verify",
+                Flags = () => [VerifyFlag],
+                NeedsCluster = false,
+                Effect = Effect.Reads,
+                Run = StatusAsync,
             },
         };
 
     private static async Task SaveAsync(Invocation call)
     {
-        if (call.Arguments.Count != 1)
-            throw new CtlException(ExitCode.BadArguments, "snapshot save expects one argument");
-        if (call.Line.GetRequiredValue<string>("--format") != "etcd")
+        call.RequireArguments(1, "snapshot save expects one argument");
+        if (call.Value(FormatFlag) != "etcd")
             throw new CtlException(
                 ExitCode.BadFeature,
-                $"unsupported snapshot format {GoText.Quote(call.Line.GetRequiredValue<string>("--format"))}; use etcd"
+                $"unsupported snapshot format {GoText.Quote(call.Value(FormatFlag))}; use etcd"
             );
         if (call.Endpoints.Count != 1)
         {
-            throw new CtlException(
-                ExitCode.BadArguments,
+            throw CtlException.BadArguments(
                 "snapshot must be requested to one selected node, not multiple ["
                     + string.Join(' ', call.Endpoints)
                     + "]"
@@ -107,7 +57,9 @@ internal static class SnapshotCommands
         }
 
         using var limit = call.Limited(
-            call.Line.IsGiven("--command-timeout") ? GlobalFlags.CommandTimeout(call.Line) : Timeout.InfiniteTimeSpan
+            call.IsGiven(GlobalFlags.CommandTimeoutFlag)
+                ? GlobalFlags.CommandTimeout(call.Line)
+                : Timeout.InfiniteTimeSpan
         );
         var target = GoText.ToFilePath(call.Arguments[0]);
         var version = "";
@@ -145,11 +97,10 @@ internal static class SnapshotCommands
 
     private static Task StatusAsync(Invocation call)
     {
-        if (call.Arguments.Count != 1)
-            throw new CtlException(ExitCode.BadArguments, "snapshot status requires exactly one argument");
+        call.RequireArguments(1, "snapshot status requires exactly one argument");
         call.Printer.Snapshot(SnapshotReading.WithProgress(call, "stat", source =>
             {
-                if (call.Line.GetValue<bool>("--verify"))
+                if (call.Value(VerifyFlag))
                 {
                     SnapshotReading.CheckSum(source, call.Arguments[0], remedy: "take another copy");
                     SnapshotRestore.Verify(source, bump: 0);

@@ -12,14 +12,65 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class SnapshotRestoreCommand
 {
-    public static async Task RunAsync(Invocation call)
+    private static Flag<long> BumpRevisionFlag =>
+        Flag.Unsigned("--bump-revision", "0", "How much to increase the latest revision after restore");
+    private static Flag<bool> MarkCompactedFlag =>
+        Flag.Boolean(
+            "--mark-compacted",
+            "Mark the latest revision after restore as the point of scheduled compaction (required if --bump-revision > 0, disallowed otherwise)"
+        );
+    private static Flag<bool> SkipHashCheckFlag =>
+        Flag.Boolean(
+            "--skip-hash-check",
+            "Ignore snapshot integrity hash value (required if copied from data directory)"
+        );
+    private static Flag<long> AboveFlag =>
+        Flag.Unsigned(
+            "--above",
+            "0",
+            "The highest revision that clients saw; needed if a clock is or was wrong, or if it has 16 digits"
+        );
+
+    public static CtlCommand Definition { get; } =
+        new(
+            "restore",
+            "Restores a snapshot of KvStore or etcd to the data directory of a new cluster",
+            "<filename> [--data-dir {output dir}]"
+        )
+        {
+            Example = "backup.db --data-dir restored",
+            Flags = () =>
+                [
+                    BumpRevisionFlag,
+                    .. RestoreTarget.Flags,
+                    RestoreTarget.MemoryMapFlag,
+                    MarkCompactedFlag,
+                    SkipHashCheckFlag,
+                ],
+            NeedsCluster = false,
+            Formats = Formats.Ignored,
+            Needs = Needs.Store,
+            Run = RunAsync,
+        };
+
+    public static CtlCommand Bump { get; } =
+        new("bump", "Prints a --bump-revision that raises the revision by the clock (KvStore only)", "<filename>")
+        {
+            Example = "backup.db",
+            Flags = () => [AboveFlag, SkipHashCheckFlag],
+            NeedsCluster = false,
+            Effect = Effect.Reads,
+            Formats = Formats.Ignored,
+            Run = BumpAsync,
+        };
+
+    private static async Task RunAsync(Invocation call)
     {
-        if (call.Arguments.Count != 1)
-            throw new CtlException(ExitCode.BadArguments, "snapshot restore requires exactly one argument");
+        call.RequireArguments(1, "snapshot restore requires exactly one argument");
         var flags = call.Line;
-        var bump = flags.GetValue<long>("--bump-revision");
-        if (bump < 0 || bump > 0 != flags.GetValue<bool>("--mark-compacted"))
-            throw new CtlException(ExitCode.BadArguments, "--mark-compacted required if --revision-bump > 0");
+        var bump = flags.Value(BumpRevisionFlag);
+        if (bump < 0 || bump > 0 != flags.Value(MarkCompactedFlag))
+            throw CtlException.BadArguments("--mark-compacted required if --revision-bump > 0");
         var target = new RestoreTarget(call);
         var plan = await FoundingFlags.PlanAsync(target, call.Environment.Time, call.Stopping);
         if (target.Replaces)
@@ -35,25 +86,24 @@ internal static class SnapshotRestoreCommand
     /// also exceeds the revisions of earlier restores, which the snapshot cannot know of. Only a raise to 16 digits by
     /// an older release is higher; --above names it.
     /// </summary>
-    public static Task BumpAsync(Invocation call)
+    private static Task BumpAsync(Invocation call)
     {
-        if (call.Arguments.Count != 1)
-            throw new CtlException(ExitCode.BadArguments, "snapshot bump requires exactly one argument");
+        call.RequireArguments(1, "snapshot bump requires exactly one argument");
         var revision = SnapshotReading.WithProgress(call, "stat", source =>
         {
-            if (!call.Line.GetValue<bool>("--skip-hash-check"))
+            if (!call.Value(SkipHashCheckFlag))
                 source.CheckSum();
             return SnapshotRestore.Verify(source, bump: 0).Value;
         });
         var now = call.Environment.Time.GetUtcNow();
-        var above = call.Line.GetValue<long>("--above");
+        var above = call.Value(AboveFlag);
         if (RestoreClock.IsBehind(new Revision(revision), now) && above < revision)
             throw new CtlException(
                 ExitCode.Error,
                 "the snapshot's revision is ahead of the clock; correct the clock, or give the highest revision that clients saw with --above"
             );
         if (above > long.MaxValue / 4)
-            throw new CtlException(ExitCode.BadArguments, "--above is too large");
+            throw CtlException.BadArguments("--above is too large");
         var raised = RestoreClock.RevisionAbove(new Revision(Math.Max(revision, above)), now);
         call.Output.Write((raised.Value - revision).ToString(CultureInfo.InvariantCulture) + "\n");
         return Task.CompletedTask;
@@ -143,7 +193,7 @@ internal static class SnapshotRestoreCommand
         var reading = Task.Run(() => SnapshotReading.With(call.Arguments[0], "open", (source, file) =>
             {
                 Volatile.Write(ref opened, file);
-                if (!call.Line.GetValue<bool>("--skip-hash-check"))
+                if (!call.Value(SkipHashCheckFlag))
                     source.CheckSum();
                 return read(source);
             }));

@@ -20,7 +20,7 @@ internal static class StepTimeout
         TimeSpan stepLimit
     )
     {
-        var isGiven = call.Line.IsGiven("--command-timeout");
+        var isGiven = call.IsGiven(GlobalFlags.CommandTimeoutFlag);
         var left = GlobalFlags.CommandTimeout(call.Line);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(call.Stopping);
         await using var results = steps.GetAsyncEnumerator(limit.Token);

@@ -10,9 +10,10 @@ namespace KvStore.Ctl;
 /// <summary>Commands for a takeover: starting KvStore on etcd's data directory (docs/operate/takeover.md).</summary>
 internal static class TakeoverCommands
 {
-    public static Command Group { get; } =
+    public static CommandGroup Group { get; } =
         new("takeover", "Commands for starting KvStore on etcd's data directories")
         {
+            MayBeShortened = false,
             Subcommands =
             {
                 new CtlCommand(
@@ -20,7 +21,12 @@ internal static class TakeoverCommands
                     "Checks a running etcd cluster, or with --data-dir one member's files, and shows the space and the order"
                 )
                 {
+                    Example = "--data-dir /var/lib/etcd",
                     Flags = () => [DataDirectory.Flag, DataDirectory.WalFlag],
+                    Effect = Effect.Reads,
+                    Formats = Formats.Ignored,
+                    Needs = Needs.Linux,
+                    NeedsOnlyWith = () => DataDirectory.Flag,
                     Run = CheckAsync,
                 },
                 new CtlCommand(
@@ -29,9 +35,11 @@ internal static class TakeoverCommands
                     "--data-dir {dir}"
                 )
                 {
+                    Example = "--data-dir /var/lib/etcd",
                     Flags = () => [DataDirectory.Flag, DataDirectory.WalFlag],
-                    HasTimeout = false,
                     NeedsCluster = false,
+                    Formats = Formats.Ignored,
+                    Needs = Needs.Linux,
                     Run = FinishAsync,
                 },
             },
@@ -40,9 +48,7 @@ internal static class TakeoverCommands
     private static async Task CheckAsync(Invocation call)
     {
         RefuseArguments(call);
-        var problems = call.Line.IsGiven(DataDirectory.Flag.Name)
-            ? CheckDirectory(call)
-            : await CheckClusterAsync(call);
+        var problems = call.IsGiven(DataDirectory.Flag) ? CheckDirectory(call) : await CheckClusterAsync(call);
         if (problems.Count > 0)
             throw new CtlException(
                 ExitCode.Error,
@@ -273,14 +279,8 @@ internal static class TakeoverCommands
             );
     }
 
-    private static void RefuseArguments(Invocation call)
-    {
-        if (call.Arguments.Count > 0)
-            throw new CtlException(
-                ExitCode.BadArguments,
-                "this command takes no arguments; give a directory with --data-dir"
-            );
-    }
+    private static void RefuseArguments(Invocation call) =>
+        call.RequireArguments(0, "this command takes no arguments; give a directory with --data-dir");
 
     private static string NameOf(Member member) => member.Name.Length > 0 ? member.Name : $"{member.ID:x}";
 

@@ -9,18 +9,20 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class TxnCommand
 {
-    public static Command Definition { get; } =
-        new CtlCommand("txn", "Txn processes all the requests in one transaction", "[options]")
+    private static Flag<bool> InteractiveFlag =>
+        Flag.Boolean("--interactive", "Input transaction in interactive mode", letter: 'i');
+
+    public static CtlCommand Definition { get; } =
+        new("txn", "Txn processes all the requests in one transaction", "[options]")
         {
-            Flags = () => [Flag.Boolean("--interactive", "Input transaction in interactive mode", letter: 'i')],
+            Flags = () => [InteractiveFlag],
             HasTimeout = false,
             Run = RunAsync,
         };
 
     private static async Task RunAsync(Invocation call)
     {
-        if (call.Arguments.Count != 0)
-            throw new CtlException(ExitCode.BadArguments, "txn command does not accept argument");
+        call.RequireArguments(0, "txn command does not accept argument");
         var request = new TxnRequest();
         var operations = new Command("line")
         {
@@ -52,7 +54,7 @@ internal static class TxnCommand
     private static void Read<T>(Invocation call, string prompt, IList<T> parts, Func<string, T> parse, ref long bytes)
         where T : IMessage
     {
-        if (call.Line.GetValue<bool>("--interactive"))
+        if (call.Value(InteractiveFlag))
         {
             call.Output.Write(prompt + "\n");
             call.Output.Flush();
@@ -88,7 +90,7 @@ internal static class TxnCommand
 
         if (parsed.CommandResult.Command == GetCommand.Definition && GetCommand.OwnFlags.Any(parsed.IsGiven))
             throw new CtlException(ExitCode.InvalidInput, $"invalid txn request: {line}");
-        if (parsed.CommandResult.Command == DelCommand.Definition && parsed.IsGiven(DelCommand.BatchSize))
+        if (parsed.CommandResult.Command == DelCommand.Definition && parsed.IsGiven(DelCommand.BatchSizeFlag))
             throw new CtlException(ExitCode.InvalidInput, $"invalid txn request: {line}");
         var arguments = parsed.GetRequiredValue(CtlCommand.Words);
         if (parsed.CommandResult.Command == PutCommand.Definition)

@@ -4,60 +4,56 @@ namespace KvStore.Ctl;
 
 internal static class UserCommands
 {
-    private static readonly Option<bool> _interactive = Flag.Boolean(
-        "--interactive",
-        "Read password from stdin instead of interactive terminal",
-        standard: true
-    );
+    private static Flag<string> NewUserPasswordFlag =>
+        Flag.Text("--new-user-password", "", "Supply password from the command line flag");
+    private static Flag<bool> NoPasswordFlag =>
+        Flag.Boolean("--no-password", "Create a user without password (CN based auth only)");
+    private static Flag<bool> DetailFlag => Flag.Boolean("--detail", "Show permissions of roles granted to the user");
 
-    public static Command Group { get; } =
+    private static Flag<bool> InteractiveFlag =>
+        Flag.Boolean("--interactive", "Read password from stdin instead of interactive terminal", standard: true);
+
+    public static CommandGroup Group { get; } =
         new("user", "User related commands")
         {
-            Subcommands =
+            new CtlCommand("add", "Adds a new user", "<user name or user:password> [options]")
             {
-                new CtlCommand("add", "Adds a new user", "<user name or user:password> [options]")
-                {
-                    Flags = () =>
-                        [
-                            _interactive,
-                            Flag.Text("--new-user-password", "", "Supply password from the command line flag"),
-                            Flag.Boolean("--no-password", "Create a user without password (CN based auth only)"),
-                        ],
-                    Run = AddAsync,
-                },
-                new CtlCommand("delete", "Deletes a user", "<user name>") { Run = DeleteAsync },
-                new CtlCommand("get", "Gets detailed information of a user", "<user name> [options]")
-                {
-                    Flags = () => [Flag.Boolean("--detail", "Show permissions of roles granted to the user")],
-                    Run = GetAsync,
-                },
-                new CtlCommand("grant-role", "Grants a role to a user", "<user name> <role name>") { Run = GrantAsync },
-                new CtlCommand("list", "Lists all users") { Run = ListAsync },
-                new CtlCommand("passwd", "Changes password of user", "<user name> [options]")
-                {
-                    Flags = () => [_interactive],
-                    Run = PasswordAsync,
-                },
-                new CtlCommand("revoke-role", "Revokes a role from a user", "<user name> <role name>")
-                {
-                    Run = RevokeAsync,
-                },
+                Flags = () => [InteractiveFlag, NewUserPasswordFlag, NoPasswordFlag],
+                Run = AddAsync,
+            },
+            new CtlCommand("delete", "Deletes a user", "<user name>") { Run = DeleteAsync },
+            new CtlCommand("get", "Gets detailed information of a user", "<user name> [options]")
+            {
+                Flags = () => [DetailFlag],
+                Effect = Effect.Reads,
+                Run = GetAsync,
+            },
+            new CtlCommand("grant-role", "Grants a role to a user", "<user name> <role name>") { Run = GrantAsync },
+            new CtlCommand("list", "Lists all users") { Effect = Effect.Reads, Run = ListAsync },
+            new CtlCommand("passwd", "Changes password of user", "<user name> [options]")
+            {
+                Flags = () => [InteractiveFlag],
+                Run = PasswordAsync,
+            },
+            new CtlCommand("revoke-role", "Revokes a role from a user", "<user name> <role name>")
+            {
+                Run = RevokeAsync,
             },
         };
 
     private static async Task AddAsync(Invocation call)
     {
-        Expect(call, 1, "user add command requires user name as its argument");
+        call.RequireArguments(1, "user add command requires user name as its argument");
         var name = call.Arguments[0];
-        var password = call.Line.GetRequiredValue<string>("--new-user-password");
-        var withoutPassword = call.Line.GetValue<bool>("--no-password");
+        var password = call.Value(NewUserPasswordFlag);
+        var withoutPassword = call.Value(NoPasswordFlag);
         var colon = name.IndexOf(':', StringComparison.Ordinal);
         if (!withoutPassword && password.Length == 0 && colon >= 0)
         {
             password = name[(colon + 1)..];
             name = name[..colon];
             if (name.Length == 0)
-                throw new CtlException(ExitCode.BadArguments, "empty user name is not allowed");
+                throw CtlException.BadArguments("empty user name is not allowed");
         }
         else if (!withoutPassword && password.Length == 0)
         {
@@ -76,7 +72,7 @@ internal static class UserCommands
 
     private static async Task DeleteAsync(Invocation call)
     {
-        Expect(call, 1, "user delete command requires user name as its argument");
+        call.RequireArguments(1, "user delete command requires user name as its argument");
         var answer = await call.Client.Auth.UserDeleteAsync(
             new AuthUserDeleteRequest { Name = Unicode(call, 0) },
             call.Stopping
@@ -86,12 +82,12 @@ internal static class UserCommands
 
     private static async Task GetAsync(Invocation call)
     {
-        Expect(call, 1, "user get command requires user name as its argument");
+        call.RequireArguments(1, "user get command requires user name as its argument");
         var answer = await call.Client.Auth.UserGetAsync(
             new AuthUserGetRequest { Name = Unicode(call, 0) },
             call.Stopping
         );
-        if (!call.Line.GetValue<bool>("--detail"))
+        if (!call.Value(DetailFlag))
         {
             call.Printer.Confirm(
                 answer,
@@ -111,7 +107,7 @@ internal static class UserCommands
 
     private static async Task ListAsync(Invocation call)
     {
-        Expect(call, 0, "user list command requires no arguments");
+        call.RequireArguments(0, "user list command requires no arguments");
         var answer = await call.Client.Auth.UserListAsync(new AuthUserListRequest(), call.Stopping);
         if (answer.Users.Count > 0 || call.Printer is not SimplePrinter)
             call.Printer.Confirm(answer, GoText.Of(string.Join('\n', answer.Users)));
@@ -119,7 +115,7 @@ internal static class UserCommands
 
     private static async Task PasswordAsync(Invocation call)
     {
-        Expect(call, 1, "user passwd command requires user name as its argument");
+        call.RequireArguments(1, "user passwd command requires user name as its argument");
         var request = new AuthUserChangePasswordRequest
         {
             Name = Unicode(call, 0),
@@ -133,7 +129,7 @@ internal static class UserCommands
 
     private static async Task GrantAsync(Invocation call)
     {
-        Expect(call, 2, "user grant command requires user name and role name as its argument");
+        call.RequireArguments(2, "user grant command requires user name and role name as its argument");
         var request = new AuthUserGrantRoleRequest { User = Unicode(call, 0), Role = Unicode(call, 1) };
         var answer = await call.Client.Auth.UserGrantRoleAsync(request, call.Stopping);
         call.Printer.Confirm(answer, $"Role {call.Arguments[1]} is granted to user {call.Arguments[0]}");
@@ -141,7 +137,7 @@ internal static class UserCommands
 
     private static async Task RevokeAsync(Invocation call)
     {
-        Expect(call, 2, "user revoke-role requires user name and role name as its argument");
+        call.RequireArguments(2, "user revoke-role requires user name and role name as its argument");
         var request = new AuthUserRevokeRoleRequest { Name = Unicode(call, 0), Role = Unicode(call, 1) };
         var answer = await call.Client.Auth.UserRevokeRoleAsync(request, call.Stopping);
         call.Printer.Confirm(answer, $"Role {call.Arguments[1]} is revoked from user {call.Arguments[0]}");
@@ -153,7 +149,7 @@ internal static class UserCommands
     /// </summary>
     private static string AskPassword(Invocation call, string user)
     {
-        if (!call.Line.GetValue<bool>("--interactive"))
+        if (!call.Value(InteractiveFlag))
         {
             GoLines.TryRead(call.Input, out var line);
             return line.Trim(' ', '\t', '\r');
@@ -161,17 +157,11 @@ internal static class UserCommands
 
         var password = call.AskPassword($"Password of {user}: ");
         if (password.Length == 0)
-            throw new CtlException(ExitCode.BadArguments, "empty password");
+            throw CtlException.BadArguments("empty password");
         return call.AskPassword($"Type password of {user} again for confirmation: ") == password
             ? password
-            : throw new CtlException(ExitCode.BadArguments, "given passwords are different");
+            : throw CtlException.BadArguments("given passwords are different");
     }
 
     private static string Unicode(Invocation call, int argument) => GoText.ToUnicode(call.Arguments[argument]);
-
-    private static void Expect(Invocation call, int count, string complaint)
-    {
-        if (call.Arguments.Count != count)
-            throw new CtlException(ExitCode.BadArguments, complaint);
-    }
 }

@@ -86,7 +86,7 @@ internal static class Waiting
     /// </summary>
     public static async Task FinishAsync(Invocation call, Func<CancellationToken, Task> send)
     {
-        var timeout = call.Line.GetValue<TimeSpan>("--command-timeout") is { Ticks: > 0 } given
+        var timeout = call.Value(GlobalFlags.CommandTimeoutFlag) is { Ticks: > 0 } given
             ? LongTimes.Limit(given)
             : Timeout.InfiniteTimeSpan;
         using var limit = new CancellationTokenSource();

@@ -10,23 +10,23 @@ internal static class WatchCommand
     private const string Compacted = "etcdserver: mvcc: required revision has been compacted";
     private const string Future = "etcdserver: mvcc: required revision is a future revision";
 
-    public static Command Definition { get; } =
-        new CtlCommand(
+    private static Flag<bool> InteractiveFlag => Flag.Boolean("--interactive", "Interactive mode", letter: 'i');
+    public static Flag<bool> PrefixFlag => Flag.Boolean("--prefix", "Watch on a prefix if prefix is set");
+    public static Flag<bool> PrevKvFlag =>
+        Flag.Boolean("--prev-kv", "get the previous key-value pair before the event happens");
+    public static Flag<bool> ProgressNotifyFlag =>
+        Flag.Boolean("--progress-notify", "get periodic watch progress notification from server");
+    public static Flag<long> RevFlag => Flag.Integer("--rev", "0", "Revision to start watching");
+
+    public static CtlCommand Definition { get; } =
+        new(
             "watch",
             "Watches events stream on keys or prefixes",
             "[options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]"
         )
         {
-            Flags = () =>
-                [
-                    ValueDisplay.DecodeFlag(),
-                    Flag.Boolean("--interactive", "Interactive mode", letter: 'i'),
-                    Flag.Boolean("--prefix", "Watch on a prefix if prefix is set"),
-                    Flag.Boolean("--prev-kv", "get the previous key-value pair before the event happens"),
-                    Flag.Boolean("--progress-notify", "get periodic watch progress notification from server"),
-                    Flag.Integer("--rev", "0", "Revision to start watching"),
-                    .. ValueDisplay.DetailFlags(),
-                ],
+            Flags = () => [InteractiveFlag, PrefixFlag, PrevKvFlag, ProgressNotifyFlag, RevFlag, .. ValueDisplay.Flags],
+            Effect = Effect.Reads,
             Run = RunAsync,
         };
 
@@ -36,13 +36,12 @@ internal static class WatchCommand
             string.IsNullOrEmpty(Variable(call, "WATCH_KEY"))
             && Variable(call, "WATCH_RANGE_END") is { Length: > 0 } end
         )
-            throw new CtlException(
-                ExitCode.BadArguments,
+            throw CtlException.BadArguments(
                 $"ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END={GoText.Quote(end)}"
             );
         call.Environment.EndWithReader();
         var display = ValueDisplay.Of(call.Line, call);
-        if (call.Line.GetValue<bool>("--interactive"))
+        if (call.Value(InteractiveFlag))
         {
             await InteractiveAsync(call, display);
             return;
@@ -50,7 +49,7 @@ internal static class WatchCommand
 
         var arguments = WatchArguments.Of(call.Line, Variable(call, "WATCH_KEY"), Variable(call, "WATCH_RANGE_END"));
         if (arguments.Conflict is { } conflict)
-            throw new CtlException(ExitCode.BadArguments, conflict);
+            throw CtlException.BadArguments(conflict);
         SystemLimits.CheckProgram(arguments.Program, call.Environment.HostSystem);
         await FollowAsync(call, Open(call, arguments.Request), arguments.Program, display);
         throw new CtlException(ExitCode.Interrupted, "watch is canceled by the server");
@@ -134,7 +133,7 @@ internal static class WatchCommand
         }
         catch (CtlException refused)
         {
-            throw new CtlException(ExitCode.BadArguments, refused.Message);
+            throw CtlException.BadArguments(refused.Message);
         }
     }
 
@@ -266,40 +265,32 @@ internal sealed record WatchArguments(WatchCreateRequest Request, IReadOnlyList<
         var program = behind.Skip(1).ToList();
         var own = line.GetRequiredValue(CtlCommand.Words).SkipLast(program.Count).ToList();
         if (behind.Count == 1)
-            throw new CtlException(
-                ExitCode.BadArguments,
-                "bad number of arguments (found separator --, but no commands)"
-            );
+            throw CtlException.BadArguments("bad number of arguments (found separator --, but no commands)");
         if (!string.IsNullOrEmpty(key))
         {
             if (own.Count > 0)
-                throw new CtlException(
-                    ExitCode.BadArguments,
-                    "bad number of arguments (found conflicting environment key)"
-                );
+                throw CtlException.BadArguments("bad number of arguments (found conflicting environment key)");
             own = string.IsNullOrEmpty(end) ? [key] : [key, end];
         }
 
         if (own.Count == 0)
-            throw new CtlException(ExitCode.BadArguments, "bad number of arguments");
+            throw CtlException.BadArguments("bad number of arguments");
         var rangeEnd = own.Count == 2 ? own[1] : "";
         var conflict =
-            own.Count == 2 && line.GetValue<bool>("--prefix")
-                ? "`range_end` and `--prefix` are mutually exclusive"
-                : null;
+            own.Count == 2 && line.Value(WatchCommand.PrefixFlag) ? "`range_end` and `--prefix` are mutually exclusive" : null;
         var keys = KeyArguments.Of(
             GoText.ToBytes(own[0]),
             GoText.ToBytes(rangeEnd),
-            line.GetValue<bool>("--prefix"),
+            line.Value(WatchCommand.PrefixFlag),
             fromKey: false
         );
         var request = new WatchCreateRequest
         {
             Key = keys.Key,
             RangeEnd = keys.RangeEnd,
-            StartRevision = line.GetValue<long>("--rev"),
-            PrevKv = line.GetValue<bool>("--prev-kv"),
-            ProgressNotify = line.GetValue<bool>("--progress-notify"),
+            StartRevision = line.Value(WatchCommand.RevFlag),
+            PrevKv = line.Value(WatchCommand.PrevKvFlag),
+            ProgressNotify = line.Value(WatchCommand.ProgressNotifyFlag),
         };
         return new WatchArguments(request, program) { Conflict = conflict };
     }

@@ -11,18 +11,13 @@ internal static class DataDirectory
     /// <summary>Short enough that the user does not notice the delay.</summary>
     private static readonly TimeSpan _lockRetryInterval = TimeSpan.FromMilliseconds(100);
 
-    public static Option<string> Flag { get; } =
-        KvStore.Ctl.Flag.Text("--data-dir", "", "Path to the server's data directory");
+    public static Flag<string> Flag => Ctl.Flag.Text("--data-dir", "", "Path to the server's data directory");
 
-    public static Option<string> WalFlag { get; } =
-        KvStore.Ctl.Flag.Text("--wal-dir", "", "Path to the WAL directory, if the server uses --wal-dir");
+    public static Flag<string> WalFlag =>
+        Ctl.Flag.Text("--wal-dir", "", "Path to the WAL directory, if the server uses --wal-dir");
 
-    public static Option<TimeSpan> Timeout { get; } =
-        KvStore.Ctl.Flag.Duration(
-            "--timeout",
-            "10s",
-            "time to wait to obtain a file lock on db file, 0 to block indefinitely"
-        );
+    public static Flag<TimeSpan> Timeout =>
+        Ctl.Flag.Duration("--timeout", "10s", "time to wait to obtain a file lock on db file, 0 to block indefinitely");
 
     /// <summary>
     /// Runs an action on the data directory. If another process uses it, tries again until `--timeout`.
@@ -36,7 +31,7 @@ internal static class DataDirectory
         var given = Options(call.Line);
         var options = TakeoverFiles.IsTakenOver(new OsFileSystem(), given) ? TakeoverFiles.Converted(given) : given;
         var files = new OsFileSystem { Owner = FileOwner.ForNewFilesIn(options.StoreDirectory) };
-        var limit = call.Line.GetValue(Timeout);
+        var limit = call.Value(Timeout);
         var started = Stopwatch.GetTimestamp();
         while (true)
         {
@@ -56,11 +51,8 @@ internal static class DataDirectory
 
     public static NodeOptions Options(ParseResult flags)
     {
-        var options = new NodeOptions
-        {
-            DataDirectory = Path.GetFullPath(GoText.ToUnicode(flags.GetRequiredValue(Flag))),
-        };
-        return flags.GetRequiredValue(WalFlag) is { Length: > 0 } log
+        var options = new NodeOptions { DataDirectory = Path.GetFullPath(GoText.ToUnicode(flags.Value(Flag))) };
+        return flags.Value(WalFlag) is { Length: > 0 } log
             ? options with
             {
                 WalDirectory = Path.GetFullPath(GoText.ToUnicode(log)),

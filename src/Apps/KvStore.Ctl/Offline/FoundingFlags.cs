@@ -6,30 +6,34 @@ namespace KvStore.Ctl;
 /// <summary>The flags that describe the cluster of a restored member, with etcd's rules and texts.</summary>
 internal static class FoundingFlags
 {
-    public static IReadOnlyList<Option> All { get; } =
-    [
+    public static Flag<string> InitialAdvertisePeerUrls =>
         Flag.Text(
             "--initial-advertise-peer-urls",
             "http://localhost:2380",
             "List of this member's peer URLs to advertise to the rest of the cluster"
-        ),
+        );
+    public static Flag<string> InitialCluster =>
         Flag.Text(
             "--initial-cluster",
             "default=http://localhost:2380",
             "Initial cluster configuration for restore bootstrap"
-        ),
+        );
+    private static Flag<string> InitialClusterToken =>
         Flag.Text(
             "--initial-cluster-token",
             "etcd-cluster",
             "Initial cluster token for the etcd cluster during restore bootstrap"
-        ),
-        Flag.Text("--name", "default", "Human-readable name for this member"),
+        );
+    public static Flag<string> Name => Flag.Text("--name", "default", "Human-readable name for this member");
+    private static Flag<string> ReadReplicas =>
         Flag.Text(
             "--read-replicas",
             "",
             "Further members that have no vote, written as in --initial-cluster (KvStore only)"
-        ),
-    ];
+        );
+
+    public static IReadOnlyList<Flag> All =>
+        [InitialAdvertisePeerUrls, InitialCluster, InitialClusterToken, Name, ReadReplicas];
 
     /// <summary>
     /// Builds the bootstrap plan from the flags. If this member's peer URL is a host name in one flag and an IP address
@@ -41,9 +45,9 @@ internal static class FoundingFlags
         CancellationToken stopping
     )
     {
-        var self = flags["--name"];
-        var cluster = MembersIn(flags["--initial-cluster"], self);
-        var replicas = ReplicasIn(flags["--read-replicas"], self);
+        var self = flags[Name];
+        var cluster = MembersIn(flags[InitialCluster], self);
+        var replicas = ReplicasIn(flags[ReadReplicas], self);
         AddReplicas(cluster, replicas);
         if (!cluster.TryGetValue(self, out var own))
             throw new CtlException(
@@ -54,7 +58,7 @@ internal static class FoundingFlags
             );
         List<string> advertised =
         [
-            .. Flag.Split(flags["--initial-advertise-peer-urls"]).Select(url => PeerUrl(url, isOwn: true)),
+            .. Flag.Split(flags[InitialAdvertisePeerUrls]).Select(url => PeerUrl(url, isOwn: true)),
         ];
         var isAdvertised = await SameMember.IsAtAsync(
             [.. own.Select(GoText.ToUnicode)],
@@ -80,7 +84,7 @@ internal static class FoundingFlags
                     (GoText.ToUnicode(entry.Key), (IReadOnlyList<string>)[.. entry.Value.Select(GoText.ToUnicode)])
                 ),
             ],
-            GoText.ToUnicode(flags["--initial-cluster-token"]),
+            GoText.ToUnicode(flags[InitialClusterToken]),
             GoText.ToUnicode(self),
             replicas.Keys.Select(GoText.ToUnicode).ToHashSet(StringComparer.Ordinal)
         );
@@ -129,12 +133,11 @@ internal static class FoundingFlags
     )
     {
         if (voters.Count == 0 && replicas.Count > 0)
-            throw new CtlException(ExitCode.BadArguments, "--initial-cluster needs at least one voting member");
+            throw CtlException.BadArguments("--initial-cluster needs at least one voting member");
         foreach (var (name, urls) in replicas)
         {
             if (!voters.TryAdd(name, urls))
-                throw new CtlException(
-                    ExitCode.BadArguments,
+                throw CtlException.BadArguments(
                     $"{GoText.Quote(name)} is in both --initial-cluster and --read-replicas; only voters belong in --initial-cluster"
                 );
         }

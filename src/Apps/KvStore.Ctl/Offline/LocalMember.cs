@@ -26,7 +26,7 @@ internal static class LocalMember
     {
         var given = DataDirectory.Options(call.Line);
         var options = new NodeOptions { DataDirectory = Path.TrimEndingDirectorySeparator(given.DataDirectory) };
-        if (call.Line.GetRequiredValue(DataDirectory.WalFlag).Length == 0)
+        if (call.Value(DataDirectory.WalFlag).Length == 0)
             return options;
         return options with { WalDirectory = Path.TrimEndingDirectorySeparator(given.WalDirectory) };
     }
@@ -34,12 +34,12 @@ internal static class LocalMember
     /// <summary>The settings of the member on this machine. Null if flags name its directories instead.</summary>
     public static MemberSettings? Settings(Invocation call)
     {
-        if (call.Line.GetRequiredValue(DataDirectory.Flag).Length > 0)
+        if (call.Value(DataDirectory.Flag).Length > 0)
             return null;
-        if (call.Line.GetRequiredValue(DataDirectory.WalFlag).Length > 0)
-            throw new CtlException(ExitCode.BadArguments, "--wal-dir needs --data-dir");
+        if (call.Value(DataDirectory.WalFlag).Length > 0)
+            throw CtlException.BadArguments("--wal-dir needs --data-dir");
         var path = Path.GetFullPath(
-            Path.Combine(GoText.ToUnicode(call.Line.GetRequiredValue(MemberMachineCommands.Directory)), "kvstore.env")
+            Path.Combine(GoText.ToUnicode(call.Value(MemberMachineCommands.Directory)), "kvstore.env")
         );
         if (!File.Exists(path))
             throw Outcome.Refusal($"cannot read {path}; use sudo, or name the member's directory with --data-dir");

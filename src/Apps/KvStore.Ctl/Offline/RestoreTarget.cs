@@ -10,54 +10,59 @@ internal sealed class RestoreTarget
     private readonly ParseResult _flags;
     private readonly Dictionary<string, string?> _fromFile = new(StringComparer.Ordinal);
 
-    public RestoreTarget(Invocation call)
-    {
-        _call = call;
-        _flags = call.Line;
-        Replaces = _flags.GetValue<bool>("--replace");
-        if (Outcome.IsDryRun(call) && !Replaces)
-            throw new CtlException(ExitCode.BadArguments, "--dry-run needs --replace");
-        if (!HasEnvironmentFile)
-            return;
-        // The file's --initial-cluster flags cannot be used: they describe the cluster at this member's first start, so
-        // they differ between members.
-        if (!_flags.IsGiven("--initial-cluster"))
-            throw new CtlException(
-                ExitCode.BadArguments,
-                "--env-file needs --initial-cluster with the present members; give all members the same"
-            );
-        var path = GoText.ToUnicode(_flags.GetRequiredValue<string>("--env-file"));
-        var settings = new MemberSettings(EnvironmentFile.Read(path));
-        settings.RefuseConfigFile(path);
-        settings.RefuseForcedStart(path);
-        if (!_flags.IsGiven("--data-dir"))
-            settings.WarnOfRelativePaths(call.Errors);
-        _fromFile["--name"] = settings.Name;
-        _fromFile["--data-dir"] = settings.Directories.DataDirectory;
-        _fromFile["--wal-dir"] = settings["ETCD_WAL_DIR"] is null ? null : settings.Directories.WalDirectory;
-        _fromFile["--initial-advertise-peer-urls"] = settings["ETCD_INITIAL_ADVERTISE_PEER_URLS"];
-    }
-
-    public static IReadOnlyList<Option> Flags { get; } =
-    [
-        Flag.Text("--data-dir", "", "Path to the output data directory (NAME.etcd if none given)"),
-        Outcome.DryRun,
+    private static Flag<string> DataDirFlag =>
+        Flag.Text("--data-dir", "", "Path to the output data directory (NAME.etcd if none given)");
+    private static Flag<string> EnvFileFlag =>
         Flag.Text(
             "--env-file",
             "",
             "Take the name, the directories and the peer URLs from this file, such as /etc/kvstore/kvstore.env"
-        ),
-        .. FoundingFlags.All,
-        Flag.Boolean("--replace", "Replace the data of a stopped member, and keep the old data"),
-        Flag.Text("--wal-dir", "", "Path to the WAL directory (use --data-dir if none given)"),
-    ];
+        );
+    private static Flag<bool> ReplaceFlag =>
+        Flag.Boolean("--replace", "Replace the data of a stopped member, and keep the old data");
+    private static Flag<string> WalDirFlag =>
+        Flag.Text("--wal-dir", "", "Path to the WAL directory (use --data-dir if none given)");
+
+    public RestoreTarget(Invocation call)
+    {
+        _call = call;
+        _flags = call.Line;
+        Replaces = _flags.Value(ReplaceFlag);
+        if (Outcome.IsDryRun(call) && !Replaces)
+            throw CtlException.BadArguments("--dry-run needs --replace");
+        if (!HasEnvironmentFile)
+            return;
+        // The file's --initial-cluster flags cannot be used: they describe the cluster at this member's first start, so
+        // they differ between members.
+        if (!_flags.IsGiven(FoundingFlags.InitialCluster))
+            throw CtlException.BadArguments(
+                "--env-file needs --initial-cluster with the present members; give all members the same"
+            );
+        var path = GoText.ToUnicode(_flags.Value(EnvFileFlag));
+        var settings = new MemberSettings(EnvironmentFile.Read(path));
+        settings.RefuseConfigFile(path);
+        settings.RefuseForcedStart(path);
+        if (!_flags.IsGiven(DataDirFlag))
+            settings.WarnOfRelativePaths(call.Errors);
+        _fromFile[FoundingFlags.Name.Name] = settings.Name;
+        _fromFile[DataDirFlag.Name] = settings.Directories.DataDirectory;
+        _fromFile[WalDirFlag.Name] = settings["ETCD_WAL_DIR"] is null ? null : settings.Directories.WalDirectory;
+        _fromFile[FoundingFlags.InitialAdvertisePeerUrls.Name] = settings["ETCD_INITIAL_ADVERTISE_PEER_URLS"];
+    }
+
+    public static Flag<long> MemoryMapFlag =>
+        Flag.Unsigned("--initial-memory-map-size", "10737418240", "Has no effect: KvStore uses RocksDB, not bbolt");
+
+    public static IReadOnlyList<Flag> Flags =>
+        [DataDirFlag, Outcome.DryRun, EnvFileFlag, .. FoundingFlags.All, ReplaceFlag, WalDirFlag];
 
     public bool Replaces { get; }
 
-    public bool HasEnvironmentFile => _flags.IsGiven("--env-file");
+    public bool HasEnvironmentFile => _flags.IsGiven(EnvFileFlag);
 
     /// <summary>The data directory, one char per byte. The default is the server's.</summary>
-    public string DataDirectory => this["--data-dir"] is { Length: > 0 } given ? given : this["--name"] + ".etcd";
+    public string DataDirectory =>
+        this[DataDirFlag] is { Length: > 0 } given ? given : this[FoundingFlags.Name] + ".etcd";
 
     public NodeOptions Directories
     {
@@ -67,17 +72,17 @@ internal sealed class RestoreTarget
                 Path.TrimEndingDirectorySeparator(Path.GetFullPath(GoText.ToUnicode(path)));
 
             var options = new NodeOptions { DataDirectory = Full(DataDirectory) };
-            return this["--wal-dir"] is { Length: > 0 } log ? options with { WalDirectory = Full(log) } : options;
+            return this[WalDirFlag] is { Length: > 0 } log ? options with { WalDirectory = Full(log) } : options;
         }
     }
 
     /// <summary>
     /// A flag's value from the command line, else from the environment file, else its default, one char per byte.
     /// </summary>
-    public string this[string flag] =>
-        !_flags.IsGiven(flag) && _fromFile.GetValueOrDefault(flag) is { } value
+    public string this[Flag<string> flag] =>
+        !_flags.IsGiven(flag) && _fromFile.GetValueOrDefault(flag.Name) is { } value
             ? GoText.Of(value)
-            : _flags.GetRequiredValue<string>(flag);
+            : _flags.Value(flag);
 
     /// <summary>
     /// The target directories of a restore without --replace. Throws etcdutl's errors if they are occupied.
@@ -85,7 +90,7 @@ internal sealed class RestoreTarget
     public NodeOptions EmptyDirectories()
     {
         var data = DataDirectory;
-        var log = this["--wal-dir"];
+        var log = this[WalDirFlag];
         if (Path.Exists(GoText.ToUnicode(data)) && !IsEmptyDirectory(GoText.ToUnicode(data)))
             throw new CtlException(ExitCode.Error, $"data-dir {GoText.Quote(data)} not empty or could not be read");
         return log.Length > 0 && Path.Exists(GoText.ToUnicode(log))
@@ -101,7 +106,7 @@ internal sealed class RestoreTarget
         if (!Replaces || !File.Exists(Directories.ReadReplicaMarker))
             return;
         _call.Errors.Write(
-            $"warning: {this["--name"]} is a read replica, but will vote after this restore, so writes may wait for it. "
+            $"warning: {this[FoundingFlags.Name]} is a read replica, but will vote after this restore, so writes may wait for it. "
                 + "To keep it a replica, move it from --initial-cluster to --read-replicas on all members\n"
         );
     }

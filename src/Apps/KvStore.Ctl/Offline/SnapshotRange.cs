@@ -32,6 +32,12 @@ internal sealed class SnapshotRange(SnapshotKeys keys, RangeRequest request, Sor
     private IEnumerable<SnapshotKey> _sorted = [];
     private long _count;
 
+    public static Flag<string> FileFlag =>
+        Flag.Text("--snapshot", "", "Read this snapshot file instead of asking a server");
+    public static Flag<bool> SkipHashCheckFlag =>
+        Flag.Boolean("--skip-hash-check", "With --snapshot, read the file even if its hash does not match");
+    public static Flag[] Flags => [FileFlag, SkipHashCheckFlag];
+
     public SnapshotKeys Keys => keys;
 
     public Revision At => request.Revision > 0 ? new Revision(request.Revision) : keys.Latest;
@@ -54,7 +60,7 @@ internal sealed class SnapshotRange(SnapshotKeys keys, RangeRequest request, Sor
     {
         if (request.Key.IsEmpty)
             throw new CtlException(ExitCode.Error, EtcdErrors.EmptyKey.Text);
-        var path = call.Line.GetRequiredValue<string>("--snapshot");
+        var path = call.Value(FileFlag);
         return SnapshotReading.With(path, "open", (source, file) =>
         {
             file.Stopping = call.Stopping;
@@ -78,7 +84,7 @@ internal sealed class SnapshotRange(SnapshotKeys keys, RangeRequest request, Sor
     private static SnapshotKeys Open(Invocation call, SnapshotSource source, string path)
     {
         // The database file of a stopped etcd has no hash.
-        if (source.HasSum && !call.Line.GetValue<bool>("--skip-hash-check"))
+        if (source.HasSum && !call.Value(SkipHashCheckFlag))
             SnapshotReading.CheckSum(source, path, remedy: "--skip-hash-check reads it anyway");
         return new SnapshotKeys(source);
     }

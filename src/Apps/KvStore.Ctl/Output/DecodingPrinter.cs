@@ -20,17 +20,20 @@ internal sealed class DecodingPrinter(
     private bool _hasPrinted;
     private bool _hasWarned;
 
+    public static Flag<bool> ValueOnlyFlag =>
+        Flag.Boolean("--print-value-only", "Only write values when using the \"simple\" output format");
+
     protected override string Format => "decoded";
 
     public static Printer ForGet(Invocation call, bool keysOnly = false)
     {
-        var valuesOnly = call.Line.GetValue<bool>("--print-value-only");
+        var valuesOnly = call.Value(ValueOnlyFlag);
         if (ValueDisplay.Of(call.Line, call) is { } display)
             return new DecodingPrinter(display, call, valuesOnly, keysOnly);
         if (valuesOnly)
         {
             if (call.Printer is not SimplePrinter simple)
-                throw new CtlException(ExitCode.BadArguments, "print-value-only is only for `--write-out=simple`");
+                throw CtlException.BadArguments("print-value-only is only for `--write-out=simple`");
             simple.ValuesOnly = true;
         }
 

@@ -21,8 +21,10 @@ internal abstract class Printer(TextWriter output)
             "json" => new JsonPrinter(hex, output),
             "protobuf" => new ProtobufPrinter(output),
             "table" => new TablePrinter(output),
-            _ => throw new CtlException(ExitCode.BadFeature, "unsupported output format"),
+            _ => throw UnknownFormat(),
         };
+
+    public static CtlException UnknownFormat() => new(ExitCode.BadFeature, "unsupported output format");
 
     public static CtlException Refusal(string format) =>
         new(ExitCode.BadFeature, $"{format} not supported as output format");

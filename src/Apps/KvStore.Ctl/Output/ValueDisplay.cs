@@ -20,15 +20,18 @@ internal sealed class ValueDisplay
     private bool _showsSecrets;
     private bool _showsManagedFields;
 
+    private static Flag<bool> ShowManagedFieldsFlag =>
+        Flag.Boolean("--show-managed-fields", "Show metadata.managedFields of decoded objects");
+    private static Flag<bool> ShowSecretsFlag => Flag.Boolean("--show-secrets", "Show the data of decoded Secrets");
+
     /// <summary>Takes the <see cref="DetailFlags"/> from `line`, and the output format from `call`.</summary>
     public ValueDisplay(ParseResult line, Invocation call)
     {
-        _showsSecrets = line.GetValue<bool>("--show-secrets");
-        _showsManagedFields = line.GetValue<bool>("--show-managed-fields");
-        var format = call.Line.GetRequiredValue<string>("--write-out");
-        if (format is not ("simple" or "json") || call.Line.GetValue(GlobalFlags.Hex))
-            throw new CtlException(
-                ExitCode.BadArguments,
+        _showsSecrets = line.Value(ShowSecretsFlag);
+        _showsManagedFields = line.Value(ShowManagedFieldsFlag);
+        var format = call.Value(GlobalFlags.WriteOut);
+        if (format is not ("simple" or "json") || call.Value(GlobalFlags.Hex))
+            throw CtlException.BadArguments(
                 "decoded values need `--write-out=simple` or `--write-out=json`, without `--hex`"
             );
         IsJson = format == "json";
@@ -36,22 +39,20 @@ internal sealed class ValueDisplay
 
     public bool IsJson { get; }
 
-    public static Option DecodeFlag() =>
+    private static Flag<bool> DecodeFlag =>
         Flag.Boolean("--decode", "Show Kubernetes' objects as kubectl does, and other values as safe text");
 
-    public static Option[] DetailFlags() =>
-        [
-            Flag.Boolean("--show-managed-fields", "Show metadata.managedFields of decoded objects"),
-            Flag.Boolean("--show-secrets", "Show the data of decoded Secrets"),
-        ];
+    public static Flag[] Flags => [DecodeFlag, .. DetailFlags];
+
+    public static Flag[] DetailFlags => [ShowManagedFieldsFlag, ShowSecretsFlag];
 
     /// <summary>The display that the flags ask for. Null without `--decode`.</summary>
     public static ValueDisplay? Of(ParseResult line, Invocation call)
     {
-        if (line.GetValue<bool>("--decode"))
+        if (line.Value(DecodeFlag))
             return new ValueDisplay(line, call);
-        return line.GetValue<bool>("--show-secrets") || line.GetValue<bool>("--show-managed-fields")
-            ? throw new CtlException(ExitCode.BadArguments, "--show-secrets and --show-managed-fields need --decode")
+        return line.Value(ShowSecretsFlag) || line.Value(ShowManagedFieldsFlag)
+            ? throw CtlException.BadArguments("--show-secrets and --show-managed-fields need --decode")
             : null;
     }
 
@@ -59,8 +60,8 @@ internal sealed class ValueDisplay
     public ValueDisplay With(ParseResult line)
     {
         var copy = (ValueDisplay)MemberwiseClone();
-        copy._showsSecrets |= line.GetValue<bool>("--show-secrets");
-        copy._showsManagedFields |= line.GetValue<bool>("--show-managed-fields");
+        copy._showsSecrets |= line.Value(ShowSecretsFlag);
+        copy._showsManagedFields |= line.Value(ShowManagedFieldsFlag);
         return copy;
     }
 

@@ -27,7 +27,7 @@ internal sealed class ClusterFolder : IDisposable
 
     public ClusterFolder(Invocation call)
     {
-        Shown = GoText.ToUnicode(call.Line.GetRequiredValue(Flag));
+        Shown = GoText.ToUnicode(call.Value(Flag));
         FullPath =
             Shown.Length > 0
                 ? Path.GetFullPath(Shown)
@@ -44,8 +44,8 @@ internal sealed class ClusterFolder : IDisposable
         }
     }
 
-    public static Option<string> Flag { get; } =
-        KvStore.Ctl.Flag.Text("--dir", "cluster", "The folder with the cluster's CA, certificates and member files");
+    public static Flag<string> Flag =>
+        Ctl.Flag.Text("--dir", "cluster", "The folder with the cluster's CA, certificates and member files");
 
     public string FullPath { get; }
 

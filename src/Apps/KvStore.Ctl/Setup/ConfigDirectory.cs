@@ -26,7 +26,7 @@ internal sealed class ConfigDirectory : IDisposable
     public ConfigDirectory(Invocation call)
     {
         _call = call;
-        var path = Path.GetFullPath(GoText.ToUnicode(call.Line.GetRequiredValue(MemberMachineCommands.Directory)));
+        var path = Path.GetFullPath(GoText.ToUnicode(call.Value(MemberMachineCommands.Directory)));
         if (!Directory.Exists(path))
             throw Outcome.Refusal($"there is no directory {path}; install the package kvstore first, or create it");
         if (!FileNames.MayChange(path))

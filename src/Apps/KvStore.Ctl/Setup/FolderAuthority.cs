@@ -30,14 +30,11 @@ internal sealed class FolderAuthority(ClusterFolder folder, Invocation call)
     private readonly DateTimeOffset _now = call.Environment.Time.GetUtcNow();
 
     // The lifetime of new certificates. `cluster remove` has no --days flag and issues none, so it gets the default.
-    private readonly TimeSpan _life = (call.Command.Options.Contains(Days) ? call.Line.GetValue(Days) : DaysDefault)
-        is > 0
-            and <= DaysMax
-            and var days
+    private readonly TimeSpan _life = call.Value(Days) is > 0 and <= DaysMax and var days
         ? TimeSpan.FromDays(days)
         : throw Outcome.Refusal($"--days must be from 1 to {DaysMax}", ExitCode.BadArguments);
 
-    public static Option<long> Days { get; } =
+    public static Flag<long> Days =>
         Flag.Unsigned("--days", $"{DaysDefault}", "How many days new certificates are valid");
 
     /// <summary>The names of the members and clients that have a certificate.</summary>

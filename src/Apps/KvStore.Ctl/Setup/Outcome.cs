@@ -10,36 +10,21 @@ namespace KvStore.Ctl;
 /// </summary>
 internal readonly record struct Outcome(bool IsChange, string Text)
 {
-    public static Option<bool> DryRun { get; } =
+    public static Flag<bool> DryRun =>
         Flag.Boolean("--dry-run", "Check everything and say whether something would change, but change nothing");
 
     public static Outcome Changed(string text) => new(IsChange: true, text);
 
     public static Outcome Unchanged(string text) => new(IsChange: false, text);
 
-    public static bool IsDryRun(Invocation call) => call.Line.GetValue(DryRun);
+    public static bool IsDryRun(Invocation call) => call.Value(DryRun);
 
     /// <summary>Creates a command's error from a normal .NET string.</summary>
     public static CtlException Refusal(string text, ExitCode code = ExitCode.Error) => new(code, GoText.Of(text));
 
-    /// <summary>Defines a setup command that needs no cluster.</summary>
-    public static CtlCommand Local(
-        string name,
-        string summary,
-        string syntax,
-        Func<Invocation, Outcome> run,
-        params Option[] flags
-    ) =>
-        new(name, summary, syntax)
-        {
-            Flags = () => Sorted(flags),
-            HasTimeout = false,
-            NeedsCluster = false,
-            Run = call => ReportAsync(call, () => Task.FromResult(run(call))),
-        };
-
-    public static IEnumerable<Option> Sorted(params Option[] flags) =>
-        flags.Append(DryRun).OrderBy(static flag => flag.Name, StringComparer.Ordinal);
+    /// <summary>Makes the `Run` of a setup command.</summary>
+    public static Func<Invocation, Task> Of(Func<Invocation, Outcome> run) =>
+        call => ReportAsync(call, () => Task.FromResult(run(call)));
 
     public static async Task ReportAsync(Invocation call, Func<Task<Outcome>> run)
     {

@@ -5,17 +5,40 @@ namespace KvStore.Ctl;
 /// <summary>`archive get`: like `get`, but reads the archive instead of a cluster.</summary>
 internal static class ArchiveGetCommand
 {
-    public static async Task RunAsync(Invocation call)
+    private static Flag<string> AtFlag =>
+        Flag.Text("--at", "", $"The moment: {ArchiveCommands.Time} (the latest if none given)");
+    private static Flag<bool> PrefixFlag => Flag.Boolean("--prefix", "Get keys with matching prefix");
+    private static Flag<long> RevFlag => Flag.Unsigned("--rev", "0", "The moment, as a revision");
+
+    public static CtlCommand Definition { get; } =
+        new("get", "Gets a key or a prefix as it was at an archived moment", "<url> <key>")
+        {
+            Example = "file:///srv/archive /app/colour --rev 1200",
+            Flags = () =>
+                [
+                    .. OpenedArchive.Flags,
+                    AtFlag,
+                    .. ValueDisplay.Flags,
+                    PrefixFlag,
+                    DecodingPrinter.ValueOnlyFlag,
+                    RevFlag,
+                ],
+            NeedsCluster = false,
+            Effect = Effect.Reads,
+            Run = RunAsync,
+        };
+
+    private static async Task RunAsync(Invocation call)
     {
         var printer = DecodingPrinter.ForGet(call);
-        var isPrefix = call.Line.GetValue<bool>("--prefix");
+        var isPrefix = call.Value(PrefixFlag);
         using var keys = new ArchivedKeys(call.Environment.SortSpace, mayStayInMemory: true);
         var revision = await OpenedArchive.WithAsync(call, 2, archive =>
         {
             var wanted = GoText.ToBytes(call.Arguments[1]);
             if (wanted.IsEmpty && !isPrefix)
-                throw new CtlException(ExitCode.BadArguments, "etcdserver: key is not provided");
-            var replay = archive.Replay("--at", "--rev", indexFlag: null);
+                throw CtlException.BadArguments("etcdserver: key is not provided");
+            var replay = archive.Replay(AtFlag, RevFlag);
             keys.Read(
                 replay,
                 key => isPrefix ? key.StartsWith(wanted.Span) : key.SequenceEqual(wanted.Span),

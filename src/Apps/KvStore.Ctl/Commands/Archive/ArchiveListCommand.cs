@@ -8,9 +8,20 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class ArchiveListCommand
 {
-    public static async Task RunAsync(Invocation call)
+    public static CtlCommand Definition { get; } =
+        new("list", "Lists the histories of an archive, and the moments that each can restore", "<url>")
+        {
+            Example = "file:///srv/archive",
+            Flags = () => OpenedArchive.Flags,
+            NeedsCluster = false,
+            Effect = Effect.Reads,
+            Formats = Formats.SimpleAndJson,
+            Run = RunAsync,
+        };
+
+    private static async Task RunAsync(Invocation call)
     {
-        var isJson = OpenedArchive.WantsJson(call);
+        var isJson = call.WantsJson;
         var histories = await OpenedArchive.WithAsync(call, 1, static archive =>
             archive.Wanted.ConvertAll(history => Describe(archive.ReaderOf(history)))
         );

@@ -14,25 +14,37 @@ internal sealed class ArchiveLogCommand(Invocation call, bool isJson, List<ByteS
 {
     private readonly ValueDisplay? _display = ValueDisplay.Of(call.Line, call);
 
-    public static Task RunAsync(Invocation call)
+    private static Flag<string> FromFlag => Flag.Text("--from", "", $"Begin at {ArchiveCommands.Time}");
+    private static Flag<string[]> PrefixFlag =>
+        Flag.Repeated("--prefix", "Only changes of keys with this prefix; can be repeated");
+    private static Flag<string> ToFlag => Flag.Text("--to", "", $"End at {ArchiveCommands.Time}");
+
+    public static CtlCommand Definition { get; } =
+        new("log", "Shows who changed what and when", "<url>")
+        {
+            Example = "file:///srv/archive --prefix /app/",
+            Flags = () => [.. OpenedArchive.Flags, .. ValueDisplay.Flags, FromFlag, PrefixFlag, ToFlag],
+            NeedsCluster = false,
+            Effect = Effect.Reads,
+            Formats = Formats.SimpleAndJson,
+            Run = RunAsync,
+        };
+
+    private static Task RunAsync(Invocation call)
     {
-        var command = new ArchiveLogCommand(
-            call,
-            OpenedArchive.WantsJson(call),
-            ArchivedKeys.Prefixes(call.Line, "--prefix")
-        );
+        var command = new ArchiveLogCommand(call, call.WantsJson, ArchivedKeys.Prefixes(call.Line, PrefixFlag));
         // On a terminal, the progress line would mix with the output.
         return OpenedArchive.WithAsync(call, 1, command.Print, showsProgress: !call.Environment.PrintsToTerminal);
     }
 
     private bool Print(OpenedArchive archive)
     {
-        var from = call.Line.IsGiven("--from") ? archive.TimeOf("--from") : DateTime.MinValue;
-        var to = call.Line.IsGiven("--to") ? archive.TimeOf("--to") : DateTime.MaxValue;
+        var from = call.IsGiven(FromFlag) ? archive.TimeOf(FromFlag) : DateTime.MinValue;
+        var to = call.IsGiven(ToFlag) ? archive.TimeOf(ToFlag) : DateTime.MaxValue;
         if (from > to)
-            throw new CtlException(ExitCode.BadArguments, "--from is after --to");
+            throw CtlException.BadArguments("--from is after --to");
         var spans = ArchiveSpans.Of(archive.Reader);
-        if (call.Line.IsGiven("--from") && spans is [var oldest, ..] && from < oldest.Start.Time)
+        if (call.IsGiven(FromFlag) && spans is [var oldest, ..] && from < oldest.Start.Time)
             call.Errors.Write(
                 WarningLine.Of(
                     "--from is before the archive begins; earlier changes may be missing",

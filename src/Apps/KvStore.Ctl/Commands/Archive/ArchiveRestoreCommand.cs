@@ -15,15 +15,49 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
 {
     private const int PieceBytes = 1 << 20;
 
-    private readonly ArchiveReplay _replay = archive.Replay("--to-time", "--to-revision", "--to-index");
+    private readonly ArchiveReplay _replay = archive.Replay(archive.Moment());
     private long _bump;
 
-    public static async Task RunAsync(Invocation call)
+    private static Flag<string> BumpRevisionFlag =>
+        Flag.Text(
+            "--bump-revision",
+            "",
+            "How much to increase the revision; 0: not at all (above all that clients can have seen if none given)"
+        );
+    private static Flag<bool> MarkCompactedFlag =>
+        Flag.Boolean("--mark-compacted", "Not needed: an increased revision is always marked as compacted");
+    private static Flag<bool> SkipHashCheckFlag =>
+        Flag.Boolean("--skip-hash-check", "Has no effect: the hashes of an archive are always checked");
+    private static Flag<string> ToSnapshotFlag =>
+        Flag.Text("--to-snapshot", "", "Write a snapshot in etcd's format to this file, instead of a data directory");
+
+    public static CtlCommand Definition { get; } =
+        new("restore", "Restores an archived moment to the data directory of a new cluster, or to a snapshot", "<url>")
+        {
+            Example = "file:///srv/archive --to-revision 1200 --to-snapshot restored.db",
+            Flags = () =>
+                [
+                    .. OpenedArchive.Flags,
+                    BumpRevisionFlag,
+                    .. RestoreTarget.Flags,
+                    RestoreTarget.MemoryMapFlag,
+                    MarkCompactedFlag,
+                    SkipHashCheckFlag,
+                    .. OpenedArchive.MomentFlags,
+                    ToSnapshotFlag,
+                ],
+            NeedsCluster = false,
+            Formats = Formats.All,
+            Needs = Needs.Store,
+            Run = RunAsync,
+        };
+
+    private static async Task RunAsync(Invocation call)
     {
         var flags = call.Line;
         var bump = GivenBump(flags);
         Func<ArchiveRestoreCommand, string> restore;
-        if (flags.IsGiven("--to-snapshot"))
+        if (flags.IsGiven(ToSnapshotFlag))
         {
             var file = SnapshotPath(flags);
             restore = command => command.ToSnapshot(file);
@@ -53,7 +87,7 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
             return (restore(command), command.SameFlags());
         });
         call.Errors.Write(done + "\n");
-        if (flags.IsGiven("--to-snapshot"))
+        if (flags.IsGiven(ToSnapshotFlag))
             return;
         call.Errors.Write("restore the other members with these flags, in place of a time or a revision:\n");
         call.Errors.Flush();
@@ -63,20 +97,18 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
     private static long? GivenBump(ParseResult flags)
     {
         long? bump = null;
-        if (flags.IsGiven("--bump-revision"))
+        if (flags.IsGiven(BumpRevisionFlag))
         {
-            var text = flags.GetRequiredValue<string>("--bump-revision");
+            var text = flags.Value(BumpRevisionFlag);
             bump = GoNumbers.TryParseUnsigned(text, out var number, out var error)
                 ? number
-                : throw new CtlException(
-                    ExitCode.BadArguments,
+                : throw CtlException.BadArguments(
                     $"invalid argument {GoText.Quote(text)} for \"--bump-revision\" flag: {error}"
                 );
         }
 
-        return flags.IsGiven("--mark-compacted") && flags.GetValue<bool>("--mark-compacted") == (bump == 0)
-            ? throw new CtlException(
-                ExitCode.BadArguments,
+        return flags.IsGiven(MarkCompactedFlag) && flags.Value(MarkCompactedFlag) == (bump == 0)
+            ? throw CtlException.BadArguments(
                 "an increased revision is always marked as compacted, and no other; leave out --mark-compacted"
             )
             : bump;
@@ -84,14 +116,11 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
 
     private static string SnapshotPath(ParseResult flags)
     {
-        if (RestoreTarget.Flags.Select(static flag => flag.Name).FirstOrDefault(flags.IsGiven) is { } other)
-            throw new CtlException(
-                ExitCode.BadArguments,
-                $"--to-snapshot and {other} cannot be set at the same time, choose one"
-            );
-        var given = flags.GetRequiredValue<string>("--to-snapshot");
+        if (RestoreTarget.Flags.FirstOrDefault(flags.IsGiven) is { } other)
+            throw CtlException.BadArguments($"--to-snapshot and {other} cannot be set at the same time, choose one");
+        var given = flags.Value(ToSnapshotFlag);
         if (given.Length == 0)
-            throw new CtlException(ExitCode.BadArguments, "--to-snapshot needs the name of a file");
+            throw CtlException.BadArguments("--to-snapshot needs the name of a file");
         var path = Path.GetFullPath(GoText.ToFilePath(given));
         if (OutputFiles.IsStream(path))
             return path;
@@ -121,8 +150,8 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
     private Outcome Replace(DataReplacement replacement, BootstrapPlan plan)
     {
         var same =
-            givenBump > 0 && call.Line.IsGiven("--to-index")
-                ? SameFlags((ulong)call.Line.GetValue<long>("--to-index"), givenBump.Value)
+            givenBump > 0 && call.IsGiven(OpenedArchive.ToIndexFlag)
+                ? SameFlags((ulong)call.Value(OpenedArchive.ToIndexFlag), givenBump.Value)
                 : null;
         RestoredData Data(Revision revision)
         {

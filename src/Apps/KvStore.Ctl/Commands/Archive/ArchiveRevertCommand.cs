@@ -27,30 +27,64 @@ internal sealed class ArchiveRevertCommand(Invocation call, ValueDisplay? displa
     private long _keysToWrite;
     private string? _doubt;
 
-    public static async Task RunAsync(Invocation call)
+    private static Flag<bool> DeleteNewerFlag =>
+        Flag.Boolean("--delete-newer", "Also delete the keys that did not exist at that moment");
+    private static Flag<string[]> ExcludeFlag =>
+        Flag.Repeated("--exclude", "Leave the keys with this prefix as they are; can be repeated");
+    private static Flag<bool> ForceFlag =>
+        Flag.Boolean("--force", "With --delete-newer, go on although a prefix looks like a mistake");
+    public static Flag<bool> OtherClusterFlag =>
+        Flag.Boolean("--other-cluster", "Write to the cluster even if the archive is that of another one");
+    private static Flag<string[]> PrefixFlag =>
+        Flag.Repeated("--prefix", "Revert the keys with this prefix; can be repeated");
+
+    public static CtlCommand Definition { get; } =
+        new(
+            "revert",
+            "Writes the keys of prefixes back to the running cluster, as they were at an archived moment",
+            "<url>"
+        )
+        {
+            Example = "file:///srv/archive --prefix /app/ --to-revision 1200 --dry-run",
+            Flags = () =>
+                [
+                    .. OpenedArchive.Flags,
+                    .. ValueDisplay.Flags,
+                    DeleteNewerFlag,
+                    Outcome.DryRun with
+                    {
+                        Description = "Only show what differs between then and now",
+                    },
+                    ExcludeFlag,
+                    ForceFlag,
+                    OtherClusterFlag,
+                    PrefixFlag,
+                    .. OpenedArchive.MomentFlags,
+                    PlanLeases.ChangeFlag,
+                    PlanLeases.WithoutLeaseFlag,
+                ], // A bucket is verified with the system's CAs.
+            NeedsSystemAuthorities = static _ => true,
+            Formats = Formats.SimpleAndJson,
+            Run = RunAsync,
+        };
+
+    private static async Task RunAsync(Invocation call)
     {
         var flags = call.Line;
         var display = ValueDisplay.Of(flags, call);
         var command = new ArchiveRevertCommand(call, display);
-        var prefixes = ArchivedKeys.Prefixes(flags, "--prefix");
+        var prefixes = ArchivedKeys.Prefixes(flags, PrefixFlag);
         if (prefixes.Count == 0)
-            throw new CtlException(
-                ExitCode.BadArguments,
-                "archive revert command needs --prefix; --prefix \"\" means all keys"
-            );
-        if (!flags.IsGiven("--to-time") && !flags.IsGiven("--to-revision") && !flags.IsGiven("--to-index"))
-            throw new CtlException(
-                ExitCode.BadArguments,
-                "archive revert command needs --to-time, --to-revision or --to-index"
-            );
-        var excluded = ArchivedKeys.Prefixes(flags, "--exclude");
+            throw CtlException.BadArguments("archive revert command needs --prefix; --prefix \"\" means all keys");
+        if (!OpenedArchive.MomentFlags.Any(flags.IsGiven))
+            throw CtlException.BadArguments("archive revert command needs --to-time, --to-revision or --to-index");
+        var excluded = ArchivedKeys.Prefixes(flags, ExcludeFlag);
         if (excluded.Find(left => prefixes.Exists(prefix => prefix.Span.StartsWith(left.Span))) is { } whole)
-            throw new CtlException(
-                ExitCode.BadArguments,
+            throw CtlException.BadArguments(
                 $"--exclude {GoText.Quote(GoText.OfBytes(whole))} leaves out all keys of a --prefix"
             );
-        if (display is not null && !flags.GetValue<bool>("--dry-run"))
-            throw new CtlException(ExitCode.BadArguments, "--decode needs --dry-run");
+        if (display is not null && !flags.Value(Outcome.DryRun))
+            throw CtlException.BadArguments("--decode needs --dry-run");
         call.WaitAtBusyMembers();
         using var then = new ArchivedKeys(call.Environment.SortSpace, mayStayInMemory: true);
         var (at, isAfterEnd) = await OpenedArchive.WithAsync(call, 1, archive =>
@@ -60,12 +94,7 @@ internal sealed class ArchiveRevertCommand(Invocation call, ValueDisplay? displa
             return (replay.Reached, replay.IsAfterEnd);
         });
         var leases = new PlanLeases(call, newPrefix: null);
-        var plan = new WritePlan(
-            call,
-            leases,
-            flags.GetValue<bool>("--delete-newer"),
-            flags.GetValue<bool>("--without-lease")
-        )
+        var plan = new WritePlan(call, leases, flags.Value(DeleteNewerFlag), flags.Value(PlanLeases.WithoutLeaseFlag))
         {
             KeepsCurrentValues = display is not null,
         };
@@ -81,7 +110,7 @@ internal sealed class ArchiveRevertCommand(Invocation call, ValueDisplay? displa
                 ExitCode.Error,
                 $"the archive ends before that time, at {at}, and lacks later changes of these keys; "
                     + (
-                        flags.IsGiven("--history")
+                        flags.IsGiven(OpenedArchive.HistoryFlag)
                             ? "if that history has ended with a restore, leave out --history; otherwise "
                             : ""
                     )
@@ -99,7 +128,7 @@ internal sealed class ArchiveRevertCommand(Invocation call, ValueDisplay? displa
                     prefix.ToStringUtf8()
                 )
             );
-        var isDry = flags.GetValue<bool>("--dry-run");
+        var isDry = flags.Value(Outcome.DryRun);
         command.CheckForSlip(isDry);
         foreach (var step in steps.Read().Where(step => isDry || !step.Writes))
         {
@@ -174,10 +203,10 @@ internal sealed class ArchiveRevertCommand(Invocation call, ValueDisplay? displa
     /// </summary>
     private void CheckForSlip(bool isDry)
     {
-        if (_doubt is null || call.Line.GetValue<bool>("--force"))
+        if (_doubt is null || call.Value(ForceFlag))
             return;
-        if (!isDry && call.Line.GetValue<bool>("--delete-newer"))
-            throw new CtlException(ExitCode.BadArguments, $"nothing was written: {_doubt}. To insist, add --force");
+        if (!isDry && call.Value(DeleteNewerFlag))
+            throw CtlException.BadArguments($"nothing was written: {_doubt}. To insist, add --force");
         call.Errors.Write(_doubt + "\n");
     }
 
@@ -194,7 +223,7 @@ internal sealed class ArchiveRevertCommand(Invocation call, ValueDisplay? displa
         var writer = new PlanWriter(
             call.Client,
             leases,
-            call.Line.GetValue<bool>("--without-lease"),
+            call.Value(PlanLeases.WithoutLeaseFlag),
             _report.Add,
             call.Stopping
         );

@@ -9,9 +9,19 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class ArchiveVerifyCommand
 {
-    public static async Task RunAsync(Invocation call)
+    public static CtlCommand Definition { get; } =
+        new("verify", "Reads all objects of an archive, and checks their hashes and that none is missing", "<url>")
+        {
+            Example = "file:///srv/archive",
+            Flags = () => OpenedArchive.Flags,
+            NeedsCluster = false,
+            Effect = Effect.Reads,
+            Run = RunAsync,
+        };
+
+    private static async Task RunAsync(Invocation call)
     {
-        var isJson = call.Line.GetRequiredValue<string>("--write-out") == "json";
+        var isJson = call.WantsJson;
         var results = await OpenedArchive.WithAsync(call, 1, static archive => archive.Wanted.ConvertAll(history =>
             {
                 var reader = archive.ReaderOf(history);

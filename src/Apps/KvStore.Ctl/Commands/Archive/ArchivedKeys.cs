@@ -54,12 +54,10 @@ internal sealed class ArchivedKeys(SortSpace space, bool mayStayInMemory) : IDis
     public static int Compare(ByteString left, ByteString right) => left.Span.SequenceCompareTo(right.Span);
 
     /// <summary>The prefixes that a flag gives, sorted, without those that a shorter prefix covers.</summary>
-    public static List<ByteString> Prefixes(ParseResult flags, string flag)
+    public static List<ByteString> Prefixes(ParseResult flags, Flag<string[]> flag)
     {
         var prefixes = new List<ByteString>();
-        foreach (
-            var prefix in flags.GetRequiredValue<string[]>(flag).Order(StringComparer.Ordinal).Select(GoText.ToBytes)
-        )
+        foreach (var prefix in flags.Value(flag).Order(StringComparer.Ordinal).Select(GoText.ToBytes))
         {
             if (!HasPrefix(prefix.Span, prefixes))
                 prefixes.Add(prefix);

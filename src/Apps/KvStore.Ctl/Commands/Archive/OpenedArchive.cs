@@ -25,14 +25,29 @@ internal sealed class OpenedArchive : IDisposable
         _call = call;
         Url = Read("invalid archive URL", () => ArchiveUrl.Parse(GoText.ToSecret(url)));
         _keys =
-            call.Line.GetRequiredValue<string>("--archive-key-file") is var path
-            && call.Line.IsGiven("--archive-key-file")
+            call.Value(KeyFileFlag) is var path && call.IsGiven(KeyFileFlag)
                 ? Read($"invalid --archive-key-file {GoText.Quote(path)}", () =>
                     ArchiveKeys.Parse(ArchiveKeyFile.Read(GoText.ToUnicode(path), GivenFiles.OpenRead))
                 )
                 : ArchiveKeys.None;
         _store = new ReadAheadStore(Url.Open(), call.Stopping);
     }
+
+    public static Flag<string> KeyFileFlag =>
+        Flag.Text("--archive-key-file", "", "File with the keys of an encrypted archive");
+    public static Flag<string> HistoryFlag =>
+        Flag.Text("--history", "", "ID of the history, if the archive has several; `archive list` shows them");
+    public static Flag<long> ToIndexFlag =>
+        Flag.Unsigned("--to-index", "0", "The moment, as the index that `archive log` or another restore has shown");
+    private static Flag<long> ToRevisionFlag =>
+        Flag.Unsigned("--to-revision", "0", "The last moment with this revision");
+    private static Flag<string> ToTimeFlag => Flag.Text("--to-time", "", $"The moment: {ArchiveCommands.Time}");
+
+    /// <summary>The flags of every command that opens an archive.</summary>
+    public static Flag[] Flags => [KeyFileFlag, HistoryFlag];
+
+    /// <summary>The flags that name the moment of a restore or a revert.</summary>
+    public static Flag[] MomentFlags => [ToTimeFlag, ToRevisionFlag, ToIndexFlag];
 
     public ArchiveUrl Url { get; }
 
@@ -49,11 +64,11 @@ internal sealed class OpenedArchive : IDisposable
     {
         get
         {
-            if (!_call.Line.IsGiven("--history"))
+            if (!_call.IsGiven(HistoryFlag))
                 return Histories.FindAll(known => ArchiveNames.Folder(known) == DefaultHistory) is [_] usual
                     ? usual
                     : Histories;
-            var given = _call.Line.GetRequiredValue<string>("--history");
+            var given = _call.Value(HistoryFlag);
             return GoNumbers.TryParseHexUInt64(given, out var history, out _) && Histories.Contains(history)
                 ? [history]
                 : throw new ArchiveException(
@@ -81,8 +96,7 @@ internal sealed class OpenedArchive : IDisposable
     )
     {
         if (call.Arguments.Count != arguments)
-            throw new CtlException(
-                ExitCode.BadArguments,
+            throw CtlException.BadArguments(
                 $"archive {call.Command.Name} command needs {call.Command.Syntax} as its arguments"
             );
         return WithAsync(call, call.Arguments[0], work, showsProgress);
@@ -116,17 +130,6 @@ internal sealed class OpenedArchive : IDisposable
         }
     }
 
-    /// <summary>
-    /// True for -w json. Refuses all formats but json and simple, because its callers print no etcd messages.
-    /// </summary>
-    public static bool WantsJson(Invocation call) =>
-        call.Line.GetRequiredValue<string>("--write-out") switch
-        {
-            "simple" => false,
-            "json" => true,
-            var other => throw new CtlException(ExitCode.BadFeature, $"{other} not supported as output format"),
-        };
-
     public ArchiveReader ReaderOf(ulong history)
     {
         if (!_readers.TryGetValue(history, out var reader))
@@ -139,27 +142,26 @@ internal sealed class OpenedArchive : IDisposable
     }
 
     /// <summary>Prepares a replay up to the moment that one of these flags names, or to the latest.</summary>
-    public ArchiveReplay Replay(string timeFlag, string revisionFlag, string? indexFlag) =>
-        Replay(MomentOf(timeFlag, revisionFlag, indexFlag));
+    public ArchiveReplay Replay(Flag<string> timeFlag, Flag<long> revisionFlag) =>
+        Replay(MomentOf(timeFlag, revisionFlag));
 
-    public ArchiveMoment MomentOf(string timeFlag, string revisionFlag, string? indexFlag)
+    /// <summary>The moment that one of the <see cref="MomentFlags"/> names, or the latest.</summary>
+    public ArchiveMoment Moment() => MomentOf(ToTimeFlag, ToRevisionFlag);
+
+    private ArchiveMoment MomentOf(Flag<string> timeFlag, Flag<long> revisionFlag)
     {
-        var line = _call.Line;
-        return new[] { timeFlag, revisionFlag, indexFlag }
-            .Where(flag => flag is not null && line.IsGiven(flag))
-            .ToList() switch
-        {
-            [] => ArchiveMoment.Latest,
-            [var flag] when flag == timeFlag => new ArchiveMoment.AtTime(TimeOf(timeFlag)),
-            [var flag] when flag == revisionFlag => new ArchiveMoment.AtRevision(
-                new Revision(line.GetValue<long>(revisionFlag))
-            ),
-            [_] => new ArchiveMoment.AtIndex(new LogIndex((ulong)line.GetValue<long>(indexFlag!))),
-            var flags => throw new CtlException(
-                ExitCode.BadArguments,
-                $"{string.Join(" and ", flags)} cannot be set at the same time, choose one"
-            ),
-        };
+        var given = Array.FindAll<Flag>([timeFlag, revisionFlag, ToIndexFlag], _call.IsGiven);
+        if (given.Length > 1)
+            throw CtlException.BadArguments(
+                $"{string.Join<Flag>(" and ", given)} cannot be set at the same time, choose one"
+            );
+        if (_call.IsGiven(timeFlag))
+            return new ArchiveMoment.AtTime(TimeOf(timeFlag));
+        if (_call.IsGiven(revisionFlag))
+            return new ArchiveMoment.AtRevision(new Revision(_call.Value(revisionFlag)));
+        return _call.IsGiven(ToIndexFlag)
+            ? new ArchiveMoment.AtIndex(new LogIndex((ulong)_call.Value(ToIndexFlag)))
+            : ArchiveMoment.Latest;
     }
 
     /// <summary>
@@ -193,9 +195,9 @@ internal sealed class OpenedArchive : IDisposable
         return replay;
     }
 
-    public DateTime TimeOf(string flag)
+    public DateTime TimeOf(Flag<string> flag)
     {
-        var text = _call.Line.GetRequiredValue<string>(flag);
+        var text = _call.Value(flag);
         var spans = new Lazy<List<ArchiveSpan>>(() => ArchiveSpans.Of(Reader));
         try
         {
@@ -207,8 +209,7 @@ internal sealed class OpenedArchive : IDisposable
         {
             var moments =
                 spans.Value.Count == 0 ? "" : $"; the archive has the moments {string.Join(", and ", spans.Value)}";
-            throw new CtlException(
-                ExitCode.BadArguments,
+            throw CtlException.BadArguments(
                 $"invalid {flag} {GoText.Quote(text)}: {GoText.Of(invalid.Message)}{moments}"
             );
         }
@@ -252,7 +253,7 @@ internal sealed class OpenedArchive : IDisposable
         }
         catch (FormatException invalid)
         {
-            throw new CtlException(ExitCode.BadArguments, $"{what}: {GoText.Of(invalid.Message)}");
+            throw CtlException.BadArguments($"{what}: {GoText.Of(invalid.Message)}");
         }
     }
 }

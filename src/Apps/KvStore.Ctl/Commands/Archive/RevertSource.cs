@@ -18,12 +18,12 @@ internal static class RevertSource
     {
         var status = call.Client.Maintenance.StatusAsync(call.Stopping).GetAwaiter().GetResult();
         var own =
-            status.Archive is { History: [_, ..] history } && !call.Line.GetValue<bool>("--other-cluster")
+            status.Archive is { History: [_, ..] history } && !call.Value(ArchiveRevertCommand.OtherClusterFlag)
                 ? history
                 : null;
         archive.DefaultHistory = own;
-        var moment = archive.MomentOf("--to-time", "--to-revision", "--to-index");
-        var replay = ReplayTo(archive, moment, namesOthers: !call.Line.IsGiven("--history"));
+        var moment = archive.Moment();
+        var replay = ReplayTo(archive, moment, namesOthers: !call.IsGiven(OpenedArchive.HistoryFlag));
         if (own is not null && !Continues(archive, own))
         {
             throw new ArchiveException(

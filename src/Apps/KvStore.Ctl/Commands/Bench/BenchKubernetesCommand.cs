@@ -14,46 +14,51 @@ internal static class BenchKubernetesCommand
 
     private static readonly TimeSpan _periodMax = TimeSpan.FromHours(1);
 
-    public static Command Definition { get; } =
-        new CtlCommand("kubernetes", "Checks whether the cluster carries the load of a Kubernetes with --nodes nodes")
+    private static Flag<long> NodesFlag =>
+        Flag.Integer(
+            "--nodes",
+            "0",
+            "number of Kubernetes nodes (required); 5000 nodes store 2.2 GB and write 4 MB a second"
+        );
+    private static Flag<TimeSpan> PeriodFlag =>
+        Flag.Duration(
+            "--period",
+            "5m",
+            "time between compactions; a shorter time also makes lists and counts more frequent"
+        );
+    private static Flag<TimeSpan> DurationFlag =>
+        Flag.Duration("--duration", "0s", "how long to measure; more than two periods (0s: two and a half periods)");
+    private static Flag<TimeSpan> WarmUpFlag =>
+        Flag.Duration("--warm-up", "5s", "how long to run the load before measuring");
+    private static Flag<string> KeyPrefixFlag =>
+        Flag.Text(
+            "--key-prefix",
+            "/kvctl-bench-kubernetes/",
+            "prefix of all keys; it must have no keys, and the keys are deleted afterwards"
+        );
+    private static Flag<bool> AllowOtherKeysFlag =>
+        Flag.Boolean(
+            "--allow-other-keys",
+            "run although the cluster has other keys; the compactions delete their old versions"
+        );
+    private static Flag<long> SeedFlag =>
+        Flag.Integer("--seed", "1", "seed of the random numbers; the same seed makes the same schedule");
+
+    public static CtlCommand Definition { get; } =
+        new("kubernetes", "Checks whether the cluster carries the load of a Kubernetes with --nodes nodes")
         {
+            Example = "--nodes 100",
             Flags = () =>
-                [
-                    Flag.Integer(
-                        "--nodes",
-                        "0",
-                        "number of Kubernetes nodes (required); 5000 nodes store 2.2 GB and write 4 MB a second"
-                    ),
-                    Flag.Duration(
-                        "--period",
-                        "5m",
-                        "time between compactions; a shorter time also makes lists and counts more frequent"
-                    ),
-                    Flag.Duration(
-                        "--duration",
-                        "0s",
-                        "how long to measure; more than two periods (0s: two and a half periods)"
-                    ),
-                    Flag.Duration("--warm-up", "5s", "how long to run the load before measuring"),
-                    Flag.Text(
-                        "--key-prefix",
-                        "/kvctl-bench-kubernetes/",
-                        "prefix of all keys; it must have no keys, and the keys are deleted afterwards"
-                    ),
-                    Flag.Boolean(
-                        "--allow-other-keys",
-                        "run although the cluster has other keys; the compactions delete their old versions"
-                    ),
-                    Flag.Integer("--seed", "1", "seed of the random numbers; the same seed makes the same schedule"),
-                ],
+                [NodesFlag, PeriodFlag, DurationFlag, WarmUpFlag, KeyPrefixFlag, AllowOtherKeysFlag, SeedFlag],
             HasTimeout = false,
+            Formats = Formats.SimpleAndJson,
             Run = RunAsync,
         };
 
     private static async Task RunAsync(Invocation call)
     {
         BenchFlags.RefuseArguments(call);
-        var isJson = BenchOutput.IsJson(call);
+        var isJson = call.WantsJson;
         var plan = PlanOf(call);
         // A set's size is a multiple of the number of endpoints, so the same index means the same member in every set.
         var endpoints = call.ClientOptions.Endpoints.Count;
@@ -98,22 +103,20 @@ internal static class BenchKubernetesCommand
     /// <summary>The plan without connections, so that wrong flags are reported before any call.</summary>
     private static KubernetesPlan PlanOf(Invocation call)
     {
-        if (!call.Line.IsGiven("--nodes"))
-            throw new CtlException(
-                ExitCode.BadArguments,
+        if (!call.IsGiven(NodesFlag))
+            throw CtlException.BadArguments(
                 "--nodes is missing; give the number of Kubernetes nodes, such as --nodes 500"
             );
-        var nodes = (int)BenchFlags.Within(call, "nodes", 1, KubernetesModel.NodesMax);
-        var period = call.Line.GetValue<TimeSpan>("--period");
+        var nodes = (int)BenchFlags.Within(call, NodesFlag, 1, KubernetesModel.NodesMax);
+        var period = call.Value(PeriodFlag);
         if (period < _periodMin || period > _periodMax)
-            throw new CtlException(ExitCode.BadArguments, "--period must be from 500ms to 1h");
-        var duration = BenchFlags.Time(call, "duration") is { Ticks: > 0 } given
+            throw CtlException.BadArguments("--period must be from 500ms to 1h");
+        var duration = BenchFlags.Time(call, DurationFlag) is { Ticks: > 0 } given
             ? given
             : period * KubernetesPlan.UsualPeriods;
         if (duration <= 2 * period)
         {
-            throw new CtlException(
-                ExitCode.BadArguments,
+            throw CtlException.BadArguments(
                 Invariant(
                     $"--duration must be more than two periods ({2 * period.TotalSeconds}s), to include a full compaction; raise it or lower --period"
                 )
@@ -121,18 +124,15 @@ internal static class BenchKubernetesCommand
         }
 
         if (PrefixOf(call).Length == 0)
-            throw new CtlException(
-                ExitCode.BadArguments,
-                "--key-prefix must not be empty, because all keys with it are deleted"
-            );
+            throw CtlException.BadArguments("--key-prefix must not be empty, because all keys with it are deleted");
         return new KubernetesPlan
         {
             Model = KubernetesModel.Of(nodes),
             Prefix = GoText.ToUnicode(PrefixOf(call)),
             Period = period,
             Duration = duration,
-            WarmUp = BenchFlags.Time(call, "warm-up"),
-            Seed = (ulong)call.Line.GetValue<long>("--seed"),
+            WarmUp = BenchFlags.Time(call, WarmUpFlag),
+            Seed = (ulong)call.Value(SeedFlag),
             Channels = [],
             ResourceChannels = [],
             Options = Grpc.Client.CallOptions.None,
@@ -187,9 +187,9 @@ internal static class BenchKubernetesCommand
         }
     }
 
-    private static string PrefixOf(Invocation call) => call.Line.GetRequiredValue<string>("--key-prefix");
+    private static string PrefixOf(Invocation call) => call.Value(KeyPrefixFlag);
 
-    private static bool AllowsOtherKeys(Invocation call) => call.Line.GetValue<bool>("--allow-other-keys");
+    private static bool AllowsOtherKeys(Invocation call) => call.Value(AllowOtherKeysFlag);
 
     private static string DeleteAdvice(Invocation call) => $"run `kvctl del --prefix {GoText.Quote(PrefixOf(call))}`";
 

@@ -22,23 +22,15 @@ internal sealed class BenchOutput : IDisposable
     private BenchOutput(Invocation call)
     {
         _call = call;
-        _isJson = IsJson(call);
+        _isJson = call.WantsJson;
         _reportPipe = ReportOf(call) is { Length: > 0 } file ? CheckWritable(file) : null;
     }
 
     /// <summary>
-    /// Checks that the output format is supported and that the --report file is writable. Call it before the benchmark,
-    /// so that a wrong flag does not waste a run.
+    /// Checks that the --report file is writable. Call it before the benchmark, so that a wrong flag does not waste a
+    /// run.
     /// </summary>
     public static BenchOutput Of(Invocation call) => new(call);
-
-    public static bool IsJson(Invocation call) =>
-        call.Line.GetRequiredValue<string>("--write-out") switch
-        {
-            "simple" => false,
-            "json" => true,
-            var other => throw new CtlException(ExitCode.BadFeature, $"{other} not supported as output format"),
-        };
 
     public async Task<TResult> WhileAsync<TResult>(Tally tally, Task<TResult> run)
     {
@@ -98,8 +90,7 @@ internal sealed class BenchOutput : IDisposable
         return null;
     }
 
-    private static string ReportOf(Invocation call) =>
-        GoText.ToFilePath(call.Line.GetRequiredValue<string>("--report"));
+    private static string ReportOf(Invocation call) => GoText.ToFilePath(call.Value(BenchFlags.ReportFlag));
 }
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.SnakeCaseLower)]

@@ -29,11 +29,11 @@ internal static class BenchVerdict
             throw Failure(result.Events, $"{Count(result.Missing)} events are missing");
     }
 
-    private static bool FailsOnErrors(Invocation call) => call.Line.GetValue<bool>("--fail-on-errors");
+    private static bool FailsOnErrors(Invocation call) => call.Value(BenchFlags.FailOnErrorsFlag);
 
     /// <summary>With a rate, a call's time counts from when it was due, even if its client was still busy.</summary>
     private static string WhyACallIsLate(Invocation call, string time) =>
-        call.Line.IsGiven("--rate")
+        call.IsGiven(BenchFlags.RateFlag)
             ? $"the calls fell {time} behind --rate; if the server is not the limit, raise --clients"
             : $"a call had no answer after {time}";
 

@@ -11,47 +11,42 @@ internal static class CheckCommands
 {
     private const double Megabyte = 1024 * 1024;
 
-    public static Command Group { get; } =
+    private static Flag<bool> AutoCompactFlag =>
+        Flag.Boolean("--auto-compact", "Compact storage with last revision after test is finished.");
+    private static Flag<bool> AutoDefragFlag =>
+        Flag.Boolean("--auto-defrag", "Defragment storage after test is finished.");
+    private static Flag<string> LoadFlag => Flag.Text("--load", "s", "", values: ["s", "m", "l", "xl"]);
+    private static Flag<string> PrefixFlag => Flag.Text("--prefix", "", "");
+
+    public static CommandGroup Group { get; } =
         new("check", "commands for checking properties of the etcd cluster")
         {
-            Subcommands =
+            new CtlCommand(
+                "datascale",
+                "Check the memory usage of holding data for different workloads on a given server endpoint.",
+                "[options]"
+            )
             {
-                new CtlCommand(
-                    "datascale",
-                    "Check the memory usage of holding data for different workloads on a given server endpoint.",
-                    "[options]"
-                )
-                {
-                    Flags = () =>
-                        [
-                            .. Flags(
-                                "The datascale check's workload model. Accepted workloads: s(small), m(medium), l(large), xl(xLarge)",
-                                "/etcdctl-check-datascale/",
-                                "datascale"
-                            ),
-                        ],
-                    Run = call =>
-                        DatascaleAsync(
-                            call,
-                            DatascaleLoad.Named(call.Line.GetRequiredValue<string>("--load")) ?? throw UnknownLoad(call)
-                        ),
-                },
-                new CtlCommand("perf", "Check the performance of the etcd cluster", "[options]")
-                {
-                    Flags = () =>
-                        [
-                            .. Flags(
-                                "The performance check's workload model. Accepted workloads: s(small), m(medium), l(large), xl(xLarge)",
-                                "/etcdctl-check-perf/",
-                                "performance"
-                            ),
-                        ],
-                    Run = call =>
-                        PerfAsync(
-                            call,
-                            PerfLoad.Named(call.Line.GetRequiredValue<string>("--load")) ?? throw UnknownLoad(call)
-                        ),
-                },
+                Flags = () =>
+                    Flags(
+                        "The datascale check's workload model. Accepted workloads: s(small), m(medium), l(large), xl(xLarge)",
+                        "/etcdctl-check-datascale/",
+                        "datascale"
+                    ),
+                Formats = Formats.Ignored,
+                Run = call =>
+                    DatascaleAsync(call, DatascaleLoad.Named(call.Value(LoadFlag)) ?? throw UnknownLoad(call)),
+            },
+            new CtlCommand("perf", "Check the performance of the etcd cluster", "[options]")
+            {
+                Flags = () =>
+                    Flags(
+                        "The performance check's workload model. Accepted workloads: s(small), m(medium), l(large), xl(xLarge)",
+                        "/etcdctl-check-perf/",
+                        "performance"
+                    ),
+                Formats = Formats.Ignored,
+                Run = call => PerfAsync(call, PerfLoad.Named(call.Value(LoadFlag)) ?? throw UnknownLoad(call)),
             },
         };
 
@@ -59,9 +54,9 @@ internal static class CheckCommands
     {
         const int KeyBytes = 256;
         const int ValueBytes = 1024;
-        var keys = new CheckKeys(GoText.ToBytes(call.Line.GetRequiredValue<string>("--prefix")), KeyBytes, ValueBytes);
+        var keys = new CheckKeys(GoText.ToBytes(call.Value(PrefixFlag)), KeyBytes, ValueBytes);
         using var cluster = new CheckedCluster(call, load.Clients);
-        await cluster.MustBeEmptyAsync(keys, $"'kvctl del --prefix {call.Line.GetRequiredValue<string>("--prefix")}'");
+        await cluster.MustBeEmptyAsync(keys, $"'kvctl del --prefix {call.Value(PrefixFlag)}'");
         var puts = new CheckPuts(cluster.Clients, keys);
         var run = new LoadRun(
             puts,
@@ -86,7 +81,7 @@ internal static class CheckCommands
             await CleanUpAsync(call, cluster, keys);
         }
 
-        if (call.Line.GetValue<bool>("--auto-defrag"))
+        if (call.Value(AutoDefragFlag))
             await cluster.DefragmentAsync();
         var (lines, passed) = PerfVerdict.Of(found, load.PutsPerSecond);
         call.Output.Write(string.Concat(lines.Select(line => line + "\n")));
@@ -97,12 +92,12 @@ internal static class CheckCommands
     internal static async Task DatascaleAsync(Invocation call, DatascaleLoad load)
     {
         var keys = new CheckKeys(
-            GoText.ToBytes(call.Line.GetRequiredValue<string>("--prefix")),
+            GoText.ToBytes(call.Value(PrefixFlag)),
             DatascaleLoad.PairBytes / 2,
             DatascaleLoad.PairBytes / 2
         );
         using var cluster = new CheckedCluster(call, load.Clients);
-        await cluster.MustBeEmptyAsync(keys, $"kvctl del --prefix {call.Line.GetRequiredValue<string>("--prefix")}");
+        await cluster.MustBeEmptyAsync(keys, $"kvctl del --prefix {call.Value(PrefixFlag)}");
         var before = await MemoryAsync(call, cluster, "before");
         call.Output.Write(
             string.Create(
@@ -127,7 +122,7 @@ internal static class CheckCommands
             await CleanUpAsync(call, cluster, keys);
         }
 
-        if (call.Line.GetValue<bool>("--auto-defrag"))
+        if (call.Value(AutoDefragFlag))
             await cluster.DefragmentAsync();
         if (found.Failures.Count > 0)
         {
@@ -159,7 +154,7 @@ internal static class CheckCommands
         try
         {
             var revision = await cluster.DeleteAsync(keys);
-            if (call.Line.GetValue<bool>("--auto-compact") && !call.Stopping.IsCancellationRequested)
+            if (call.Value(AutoCompactFlag) && !call.Stopping.IsCancellationRequested)
                 await cluster.CompactAsync(revision);
         }
         catch (GrpcException failed)
@@ -168,14 +163,21 @@ internal static class CheckCommands
         }
     }
 
-    private static IReadOnlyList<Option> Flags(string loads, string prefix, string check) =>
+    private static Flag[] Flags(string loads, string prefix, string check) =>
         [
-            Flag.Boolean("--auto-compact", "Compact storage with last revision after test is finished."),
-            Flag.Boolean("--auto-defrag", "Defragment storage after test is finished."),
-            Flag.Text("--load", "s", loads, values: ["s", "m", "l", "xl"]),
-            Flag.Text("--prefix", prefix, $"The prefix for writing the {check} check's keys."),
+            AutoCompactFlag,
+            AutoDefragFlag,
+            LoadFlag with
+            {
+                Description = loads,
+            },
+            PrefixFlag with
+            {
+                Default = prefix,
+                Description = $"The prefix for writing the {check} check's keys.",
+            },
         ];
 
     private static CtlException UnknownLoad(Invocation call) =>
-        new(ExitCode.BadFeature, $"unknown load option {call.Line.GetRequiredValue<string>("--load")}");
+        new(ExitCode.BadFeature, $"unknown load option {call.Value(LoadFlag)}");
 }

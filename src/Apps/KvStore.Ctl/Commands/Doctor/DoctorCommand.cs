@@ -6,46 +6,46 @@ namespace KvStore.Ctl;
 /// <summary>The `doctor` command, described in docs/operate/monitor.md.</summary>
 internal static class DoctorCommand
 {
+    private static Flag<bool> HashFlag =>
+        Flag.Boolean(
+            "--hash",
+            "compare the hashes of the keys also if the store is large; etcd delays writes meanwhile"
+        );
+    private static Flag<string[]> IgnoreFlag =>
+        Flag.TextList("--ignore", "", "names of findings to leave out, such as NoTls,NoAuthentication");
+    private static Flag<TimeSpan> IntervalFlag =>
+        Flag.Duration(
+            "--interval",
+            GoNumbers.Duration(Doctor.IntervalDefault),
+            "time over which the growth of the data is measured"
+        );
+
     public static CtlCommand Definition { get; } =
         new("doctor", "Finds what is wrong with a cluster or soon will be, and says what to do")
         {
-            Flags = () =>
-                [
-                    Flag.Boolean(
-                        "--hash",
-                        "compare the hashes of the keys also if the store is large; etcd delays writes meanwhile"
-                    ),
-                    Flag.TextList("--ignore", "", "names of findings to leave out, such as NoTls,NoAuthentication"),
-                    Flag.Duration(
-                        "--interval",
-                        GoNumbers.Duration(Doctor.IntervalDefault),
-                        "time over which the growth of the data is measured"
-                    ),
-                ],
+            Example = "--hash",
+            Flags = () => [HashFlag, IgnoreFlag, IntervalFlag],
+            Effect = Effect.Reads,
+            MayBeShortened = false,
             Run = RunAsync,
         };
 
     private static async Task RunAsync(Invocation call)
     {
-        var interval = call.Line.GetValue<TimeSpan>("--interval");
-        var format = call.Line.GetRequiredValue<string>("--write-out");
-        var ignored = call
-            .Line.GetRequiredValue<string[]>("--ignore")
+        var interval = call.Value(IntervalFlag);
+        var format = call.Value(GlobalFlags.WriteOut);
+        var ignored = call.Value(IgnoreFlag)
             .Select(GoText.Trim)
             .Where(static name => name.Length > 0)
             .Select(AilmentOf)
             .ToList();
-        if (call.Arguments.Count != 0)
-            throw new CtlException(
-                ExitCode.BadArguments,
-                "doctor accepts no arguments; give the cluster's address with --endpoints"
-            );
+        call.RequireArguments(0, "doctor accepts no arguments; give the cluster's address with --endpoints");
         if (format is not ("simple" or "table" or "json"))
             throw new CtlException(ExitCode.BadFeature, "doctor supports only --write-out simple, table and json");
         if (interval.TotalSeconds is < 0.1 or > 3600)
-            throw new CtlException(ExitCode.BadArguments, "--interval must be 100ms to 1h");
+            throw CtlException.BadArguments("--interval must be 100ms to 1h");
 
-        var hashing = call.Line.GetValue<bool>("--hash") ? Hashing.Always : Hashing.SmallStores;
+        var hashing = call.Value(HashFlag) ? Hashing.Always : Hashing.SmallStores;
         var diagnosis = Doctor.Judge(await Examination.RunAsync(call, interval, hashing, call.Stopping), ignored);
         call.Output.Write(
             format == "json"
@@ -58,8 +58,7 @@ internal static class DoctorCommand
 
     private static Ailment AilmentOf(string name) =>
         Ailment.All.FirstOrDefault(ailment => ailment.Name.Equals(name, StringComparison.OrdinalIgnoreCase))
-        ?? throw new CtlException(
-            ExitCode.BadArguments,
+        ?? throw CtlException.BadArguments(
             $"--ignore: unknown finding {GoText.Quote(name)}; use {string.Join(", ", Ailment.All.Select(static ailment => ailment.Name))}"
         );
 

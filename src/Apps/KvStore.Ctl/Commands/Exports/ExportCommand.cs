@@ -16,46 +16,35 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
 {
     private readonly ExportWriter _writer = new(output, prefix);
 
-    public static Command Definition { get; } =
-        new CtlCommand("export", "Writes the keys of a prefix as lines of JSON, which `import` loads", "[prefix]")
+    private static Flag<string> ArchiveFlag =>
+        Flag.Text("--archive", "", "Read the archive at this URL instead of asking a server");
+    private static Flag<string> AtFlag => Flag.Text("--at", "", $"With --archive, the moment: {ArchiveCommands.Time}");
+    private static Flag<string> OutputFlag =>
+        Flag.Text("--output", "", "Write this file, whole or not at all, instead of printing the keys", 'o');
+    private static Flag<long> RevFlag => Flag.Unsigned("--rev", "0", "The revision (the latest if none given)");
+
+    public static CtlCommand Definition { get; } =
+        new("export", "Writes the keys of a prefix as lines of JSON, which `import` loads", "[prefix]")
         {
-            Flags = static () =>
-                [
-                    Flag.Text("--archive", "", "Read the archive at this URL instead of asking a server"),
-                    .. ArchiveCommands.WithArchiveFlags([
-                        Flag.Text("--at", "", $"With --archive, the moment: {ArchiveCommands.Time}"),
-                    ]),
-                    Flag.Text(
-                        "--output",
-                        "",
-                        "Write this file, whole or not at all, instead of printing the keys",
-                        'o'
-                    ),
-                    Flag.Unsigned("--rev", "0", "The revision (the latest if none given)"),
-                    .. GetCommand.SnapshotFlags(),
-                ],
-            FileFlags = ["--archive", "--snapshot"],
+            Example = "/app/ --output app.jsonl",
+            Flags = () => [ArchiveFlag, .. OpenedArchive.Flags, AtFlag, OutputFlag, RevFlag, .. SnapshotRange.Flags],
+            FileFlags = () => [ArchiveFlag, SnapshotRange.FileFlag],
+            Effect = Effect.Reads,
+            Formats = Formats.Ignored,
             Run = RunAsync,
         };
 
     private static async Task RunAsync(Invocation call)
     {
         var flags = call.Line;
-        if (call.Arguments.Count > 1)
-            throw new CtlException(
-                ExitCode.BadArguments,
-                "export command accepts one prefix, and prints the keys; --output names a file"
-            );
-        if (flags.IsGiven("--archive") && flags.IsGiven("--snapshot"))
-            throw new CtlException(
-                ExitCode.BadArguments,
-                "--archive and --snapshot cannot be set at the same time, choose one"
-            );
-        RequireSource(flags, "--archive", "--archive-key-file", "--at", "--history");
-        RequireSource(flags, "--snapshot", "--skip-hash-check");
+        call.RequireArguments(0, 1, "export command accepts one prefix, and prints the keys; --output names a file");
+        if (flags.IsGiven(ArchiveFlag) && flags.IsGiven(SnapshotRange.FileFlag))
+            throw CtlException.BadArguments("--archive and --snapshot cannot be set at the same time, choose one");
+        RequireSource(flags, ArchiveFlag, OpenedArchive.KeyFileFlag, AtFlag, OpenedArchive.HistoryFlag);
+        RequireSource(flags, SnapshotRange.FileFlag, SnapshotRange.SkipHashCheckFlag);
         var prefix = GoText.ToBytes(call.Arguments.FirstOrDefault(""));
         var summary =
-            flags.IsGiven("--output") && flags.GetRequiredValue<string>("--output") is not "-" and var path
+            flags.IsGiven(OutputFlag) && flags.Value(OutputFlag) is not "-" and var path
                 ? await ExportToFileAsync(call, prefix, GoText.ToFilePath(path))
                 : await new ExportCommand(call, prefix, call.Output).ExportAsync();
         call.Errors.Write(summary);
@@ -64,10 +53,7 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
     private static Task<string> ExportToFileAsync(Invocation call, ByteString prefix, string path)
     {
         if (path.Length == 0 || Directory.Exists(path))
-            throw new CtlException(
-                ExitCode.BadArguments,
-                "--output needs the name of a regular file, a pipe or a device"
-            );
+            throw CtlException.BadArguments("--output needs the name of a regular file, a pipe or a device");
         if (OutputFiles.DescriptorOf(path) == OutputDescriptor.Output)
             return new ExportCommand(call, prefix, call.Output).ExportAsync();
         if (OutputFiles.IsStream(path))
@@ -75,15 +61,12 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
         var target = FileNames.FollowLinks(path);
         // A mistyped device would become a regular file, which is gone after a reboot.
         if (Path.GetDirectoryName(Path.GetFullPath(target)) == "/dev")
-            throw new CtlException(
-                ExitCode.BadArguments,
-                $"--output needs the name of a regular file; {path} is no device"
-            );
+            throw CtlException.BadArguments($"--output needs the name of a regular file; {path} is no device");
         if (Path.GetDirectoryName(target) is { } folder && !Directory.Exists(folder))
             throw new DirectoryNotFoundException($"the folder of --output does not exist: {folder}");
-        var snapshot = GoText.ToFilePath(call.Line.GetRequiredValue<string>("--snapshot"));
+        var snapshot = GoText.ToFilePath(call.Value(SnapshotRange.FileFlag));
         if (snapshot.Length > 0 && FileNames.FollowLinks(snapshot) == target)
-            throw new CtlException(ExitCode.BadArguments, "--output and --snapshot name the same file");
+            throw CtlException.BadArguments("--output and --snapshot name the same file");
         var part = $"{target}{SnapshotDownload.Unfinished}-{Guid.NewGuid():N}";
         return WholeFile.WriteAsync(target, part, async file =>
         {
@@ -91,8 +74,7 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
             var export = new ExportCommand(call, prefix, text);
             var summary = await export.ExportAsync();
             if (export._writer.Count == 0 && new FileInfo(target) is { Exists: true, Length: > 0 })
-                throw new CtlException(
-                    ExitCode.BadArguments,
+                throw CtlException.BadArguments(
                     "no key matches, so the file of --output was not replaced. To insist, delete it first"
                 );
             return summary;
@@ -105,10 +87,10 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
         return await new ExportCommand(call, prefix, text).ExportAsync();
     }
 
-    private static void RequireSource(ParseResult flags, string source, params string[] dependents)
+    private static void RequireSource(ParseResult flags, Flag source, params Flag[] dependents)
     {
         if (!flags.IsGiven(source) && Array.Find(dependents, flags.IsGiven) is { } given)
-            throw new CtlException(ExitCode.BadArguments, $"{given} needs {source}");
+            throw CtlException.BadArguments($"{given} needs {source}");
     }
 
     /// <summary>Returns the line for standard error.</summary>
@@ -119,17 +101,17 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
         {
             Key = range.Key,
             RangeEnd = range.End,
-            Revision = call.Line.GetValue<long>("--rev"),
+            Revision = call.Value(RevFlag),
         };
         // On a terminal, the progress line would mix with the keys.
         var showsProgress = !call.Environment.PrintsToTerminal || output != call.Output;
         long revision;
-        if (call.Line.IsGiven("--archive"))
+        if (call.IsGiven(ArchiveFlag))
         {
-            var url = call.Line.GetRequiredValue<string>("--archive");
+            var url = call.Value(ArchiveFlag);
             revision = await OpenedArchive.WithAsync(call, url, FromArchive, showsProgress);
         }
-        else if (call.Line.IsGiven("--snapshot"))
+        else if (call.IsGiven(SnapshotRange.FileFlag))
         {
             revision = SnapshotRange.With(call, request, snapshot =>
                 showsProgress ? call.Progress.While(() => FromSnapshot(snapshot), Progress) : FromSnapshot(snapshot)
@@ -142,7 +124,7 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
         }
 
         _writer.End();
-        var advice = call.Line.IsGiven("--output") ? "" : "; to name a file, use --output";
+        var advice = call.IsGiven(OutputFlag) ? "" : "; to name a file, use --output";
         if (_writer.Count == 0 && !prefix.IsEmpty)
             call.Errors.Write(WarningLine.Of($"no key has this prefix{advice}", "prefix", prefix.ToStringUtf8()));
         return $"{Progress()}, at revision {Rows.Number(revision)}\n";
@@ -194,7 +176,7 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
 
     private long FromArchive(OpenedArchive archive)
     {
-        var replay = archive.Replay("--at", "--rev", indexFlag: null);
+        var replay = archive.Replay(AtFlag, RevFlag);
         var leases = new Dictionary<long, long>();
         using var keys = new ArchivedKeys(call.Environment.SortSpace, mayStayInMemory: false);
         keys.Read(replay, key => key.StartsWith(prefix.Span), record => NoteLease(record, leases));

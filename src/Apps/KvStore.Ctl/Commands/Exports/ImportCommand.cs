@@ -14,52 +14,60 @@ internal sealed class ImportCommand(Invocation call)
     private const int BatchBytesMax = 2 << 20;
 
     private readonly PlanReport _report = new(call, display: null);
-    private readonly bool _isDry = call.Line.GetValue<bool>("--dry-run");
-    private readonly bool _overwrites = call.Line.GetValue<bool>("--overwrite");
-    private readonly bool _deletesMissing = call.Line.GetValue<bool>("--delete-missing");
-    private readonly bool _putsWithoutLease = call.Line.GetValue<bool>("--without-lease");
-    private readonly bool _isForced = call.Line.GetValue<bool>("--force");
+    private readonly bool _isDry = call.Value(Outcome.DryRun);
+    private readonly bool _overwrites = call.Value(OverwriteFlag);
+    private readonly bool _deletesMissing = call.Value(DeleteMissingFlag);
+    private readonly bool _putsWithoutLease = call.Value(PlanLeases.WithoutLeaseFlag);
+    private readonly bool _isForced = call.Value(ForceFlag);
     private string? _doubt;
 
-    public static Command Definition { get; } =
-        new CtlCommand("import", "Loads a file of `export`, or the output of `etcdctl get -w json`", "[file]")
+    private static Flag<long> AboveRevisionFlag =>
+        Flag.Unsigned(
+            "--above-revision",
+            "0",
+            "First raise the cluster's revision above this one, for clients that remember the source's"
+        );
+    private static Flag<bool> DeleteMissingFlag =>
+        Flag.Boolean("--delete-missing", "Delete the keys of --prefix that the file lacks");
+    public static Flag<string> DestPrefixFlag =>
+        Flag.Text("--dest-prefix", "", "Put the keys under this prefix, in place of --prefix");
+    private static Flag<bool> ForceFlag =>
+        Flag.Boolean("--force", "With --delete-missing, go on although the file or a prefix looks like a mistake");
+    private static Flag<bool> OverwriteFlag =>
+        Flag.Boolean("--overwrite", "Overwrite keys that have another value or lease");
+    public static Flag<string> PrefixFlag =>
+        Flag.Text("--prefix", "", "Import only the keys with this prefix (the export's if none given)");
+
+    public static CtlCommand Definition { get; } =
+        new("import", "Loads a file of `export`, or the output of `etcdctl get -w json`", "[file]")
         {
-            Flags = static () =>
+            Example = "app.jsonl --dest-prefix /copy/ --dry-run",
+            Flags = () =>
                 [
-                    Flag.Unsigned(
-                        "--above-revision",
-                        "0",
-                        "First raise the cluster's revision above this one, for clients that remember the source's"
-                    ),
-                    PlanLeases.CreateFlag(),
-                    Flag.Boolean("--delete-missing", "Delete the keys of --prefix that the file lacks"),
-                    Flag.Text("--dest-prefix", "", "Put the keys under this prefix, in place of --prefix"),
-                    Flag.Boolean("--dry-run", "Only show what would change"),
-                    Flag.Boolean(
-                        "--force",
-                        "With --delete-missing, go on although the file or a prefix looks like a mistake"
-                    ),
-                    Flag.Boolean("--overwrite", "Overwrite keys that have another value or lease"),
-                    Flag.Text("--prefix", "", "Import only the keys with this prefix (the export's if none given)"),
-                    Flag.Boolean(
-                        "--without-lease",
-                        "Put keys whose lease is gone without a lease, instead of skipping them"
-                    ),
+                    AboveRevisionFlag,
+                    PlanLeases.ChangeFlag,
+                    DeleteMissingFlag,
+                    DestPrefixFlag,
+                    Outcome.DryRun with
+                    {
+                        Description = "Only show what would change",
+                    },
+                    ForceFlag,
+                    OverwriteFlag,
+                    PrefixFlag,
+                    PlanLeases.WithoutLeaseFlag,
                 ],
+            Formats = Formats.SimpleAndJson,
             Run = static call => new ImportCommand(call).RunAsync(),
         };
 
     private async Task RunAsync()
     {
-        if (call.Arguments.Count > 1)
-            throw new CtlException(ExitCode.BadArguments, "import command accepts one file as its argument");
-        if (_deletesMissing && !call.Line.IsGiven("--prefix"))
-            throw new CtlException(ExitCode.BadArguments, "--delete-missing needs --prefix");
+        call.RequireArguments(0, 1, "import command accepts one file as its argument");
+        if (_deletesMissing && !call.IsGiven(PrefixFlag))
+            throw CtlException.BadArguments("--delete-missing needs --prefix");
         if (_isForced && !_deletesMissing)
-            throw new CtlException(
-                ExitCode.BadArguments,
-                "--force needs --delete-missing; --overwrite replaces keys that differ"
-            );
+            throw CtlException.BadArguments("--force needs --delete-missing; --overwrite replaces keys that differ");
         call.WaitAtBusyMembers();
         using var file = new ImportFile(call);
         var range = await call.Progress.WhileAsync(Task.Run(() => file.Read(_deletesMissing)), () =>
@@ -79,7 +87,7 @@ internal sealed class ImportCommand(Invocation call)
             await call.Progress.WhileAsync(surveying, ProgressLine.Elapsed("comparing with the cluster"));
         }
 
-        await RevisionRaise.RunAsync(call, start.Header.Revision, call.Line.GetValue<long>("--above-revision"), _isDry);
+        await RevisionRaise.RunAsync(call, start.Header.Revision, call.Value(AboveRevisionFlag), _isDry);
 
         // On a terminal, the lines of the keys show the progress.
         var work = Task.Run(() => ImportAsync(early, CompareAsync(), leases, start.Header.Revision));
@@ -122,7 +130,7 @@ internal sealed class ImportCommand(Invocation call)
         var verb = IsDeletion(step) ? "delete" : "change";
         _doubt ??= $"this would {verb} {PlanReport.Quote(step)}, but {reason}. To insist, add --force";
         if (!_isDry)
-            throw new CtlException(ExitCode.BadArguments, $"nothing was written: {_doubt}");
+            throw CtlException.BadArguments($"nothing was written: {_doubt}");
     }
 
     private async Task ImportAsync(

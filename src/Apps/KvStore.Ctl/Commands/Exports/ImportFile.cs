@@ -8,8 +8,8 @@ namespace KvStore.Ctl;
 /// </summary>
 internal sealed class ImportFile(Invocation call) : IDisposable
 {
-    private readonly ByteString? _selected = BytesOf(call, "--prefix");
-    private readonly ByteString? _destination = BytesOf(call, "--dest-prefix");
+    private readonly ByteString? _selected = BytesOf(call, ImportCommand.PrefixFlag);
+    private readonly ByteString? _destination = BytesOf(call, ImportCommand.DestPrefixFlag);
     private readonly int _sendBytesMax = GlobalFlags.SendBytesMax(call.Line);
 
     public KeySorter Keys { get; } = new(call.Environment.SortSpace);
@@ -36,13 +36,11 @@ internal sealed class ImportFile(Invocation call) : IDisposable
         var reader = new ExportReader(json);
         reader.Read(record => Add(record, _selected ?? reader.Prefix, json));
         if (Keys.Count == 0 && LeftOut > 0)
-            throw new CtlException(
-                ExitCode.BadArguments,
+            throw CtlException.BadArguments(
                 "no key of the file has that --prefix; to put the keys under another prefix, use --dest-prefix"
             );
         if (deletesMissing && reader.Prefix is { } exported && !_selected!.Span.StartsWith(exported.Span))
-            throw new CtlException(
-                ExitCode.BadArguments,
+            throw CtlException.BadArguments(
                 $"the file has only the prefix {GoText.Quote(GoText.OfBytes(exported))}, so --delete-missing needs a --prefix that begins with it"
             );
         NewPrefix = _destination == (_selected ?? reader.Prefix) ? null : _destination;
@@ -50,8 +48,7 @@ internal sealed class ImportFile(Invocation call) : IDisposable
         var prefix = _destination ?? _selected ?? reader.Prefix ?? ByteString.Empty;
         // An empty prefix is more often an unset shell variable than the wish to delete in the whole store.
         if (deletesMissing && prefix.IsEmpty && !(reader.Prefix is { IsEmpty: true } && _selected!.IsEmpty))
-            throw new CtlException(
-                ExitCode.BadArguments,
+            throw CtlException.BadArguments(
                 "with an empty prefix, --delete-missing would delete in the whole store; that needs an export of all keys"
             );
         if (deletesMissing)
@@ -66,8 +63,8 @@ internal sealed class ImportFile(Invocation call) : IDisposable
 
     public void Dispose() => Keys.Dispose();
 
-    private static ByteString? BytesOf(Invocation call, string flag) =>
-        call.Line.IsGiven(flag) ? GoText.ToBytes(call.Line.GetRequiredValue<string>(flag)) : null;
+    private static ByteString? BytesOf(Invocation call, Flag<string> flag) =>
+        call.IsGiven(flag) ? GoText.ToBytes(call.Value(flag)) : null;
 
     private static FileStream Open(string path)
     {
@@ -93,7 +90,7 @@ internal sealed class ImportFile(Invocation call) : IDisposable
         if (_destination is not null)
         {
             if (prefix is null)
-                throw new CtlException(ExitCode.BadArguments, "for etcdctl's output, --dest-prefix needs --prefix");
+                throw CtlException.BadArguments("for etcdctl's output, --dest-prefix needs --prefix");
             record.Pair.Key = ByteString.CopyFrom([.. _destination.Span, .. record.Key.Span[prefix.Length..]]);
         }
 

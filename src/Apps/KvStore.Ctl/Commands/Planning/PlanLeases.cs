@@ -17,18 +17,18 @@ namespace KvStore.Ctl;
 /// <param name="newPrefix">The prefix that the keys are moved under. Null if they keep their names.</param>
 internal sealed class PlanLeases(Invocation call, ByteString? newPrefix)
 {
-    public const string ChangeFlag = "--change-leases";
-
-    private readonly bool _changesLeases = call.Line.GetValue<bool>(ChangeFlag);
+    private readonly bool _changesLeases = call.Value(ChangeFlag);
     private readonly LeaseTimes _times = new(call.Client, call.Stopping);
 
     /// <summary>The old IDs that this run has granted again. These leases belong to no session.</summary>
     private readonly HashSet<long> _granted = [];
     private bool _hasSubstituted;
 
-    public static Option<bool> CreateFlag() =>
+    public static Flag<bool> WithoutLeaseFlag =>
+        Flag.Boolean("--without-lease", "Put keys whose lease is gone without a lease, instead of skipping them");
+    public static Flag<bool> ChangeFlag =>
         Flag.Boolean(
-            ChangeFlag,
+            "--change-leases",
             "Also change, delete and add keys of living leases, which can break their clients' locks"
         );
 

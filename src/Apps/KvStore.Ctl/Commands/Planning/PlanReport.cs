@@ -8,7 +8,7 @@ internal sealed class PlanReport(Invocation call, ValueDisplay? display)
     /// <summary>An error names at most this many keys of a kind, if standard output lists all.</summary>
     private const int NamesMax = 10;
 
-    private readonly bool _isJson = OpenedArchive.WantsJson(call);
+    private readonly bool _isJson = call.WantsJson;
     private readonly long[] _counts = new long[Enum.GetValues<PlannedAction>().Length];
     private readonly List<(PlannedAction Action, string Name)> _named = [];
 

@@ -7,49 +7,53 @@ internal static class CertCommands
 {
     private const int WithinDaysMax = 100_000;
 
-    private static readonly Option<long> _within = Flag.Unsigned(
-        "--within",
-        "0",
-        "Renew only certificates that end within this many days (all if none given)"
-    );
+    private static Flag<long> WithinFlag =>
+        Flag.Unsigned("--within", "0", "Renew only certificates that end within this many days (all if none given)");
 
-    public static Command Group { get; } =
+    public static CommandGroup Group { get; } =
         new("cert", "Makes and renews the certificates in a cluster's folder (KvStore only)")
         {
-            Subcommands =
+            new CtlCommand("client", "Makes a certificate for a client; its name is also its user's name", "<name>")
             {
-                Outcome.Local(
-                    "client",
-                    "Makes a certificate for a client; its name is also its user's name",
-                    "<name>",
-                    Client,
-                    ClusterFolder.Flag,
-                    FolderAuthority.Days
-                ),
-                Outcome.Local(
-                    "new-ca",
-                    "Changes the CA in three steps; install the members' files after each",
-                    "trust|switch|finish",
-                    NewAuthority,
-                    ClusterFolder.Flag,
-                    FolderAuthority.Days
-                ),
-                Outcome.Local(
-                    "renew",
-                    "Gives members and clients new keys and certificates, with the same names",
-                    "[<name>...]",
-                    Renew,
-                    ClusterFolder.Flag,
-                    FolderAuthority.Days,
-                    _within
-                ),
+                Example = "ada",
+                Flags = () => [ClusterFolder.Flag, FolderAuthority.Days, Outcome.DryRun],
+                Formats = Formats.Ignored,
+                NeedsCluster = false,
+                NeedsSystemAuthorities = static _ => false,
+                Run = Outcome.Of(Client),
+            },
+            new CtlCommand(
+                "new-ca",
+                "Changes the CA in three steps; install the members' files after each",
+                "trust|switch|finish"
+            )
+            {
+                Example = "trust",
+                Flags = () => [ClusterFolder.Flag, FolderAuthority.Days, Outcome.DryRun],
+                Formats = Formats.Ignored,
+                NeedsCluster = false,
+                NeedsSystemAuthorities = static _ => false,
+                Run = Outcome.Of(NewAuthority),
+            },
+            new CtlCommand(
+                "renew",
+                "Gives members and clients new keys and certificates, with the same names",
+                "[<name>...]"
+            )
+            {
+                Example = "member1",
+                Flags = () => [ClusterFolder.Flag, FolderAuthority.Days, WithinFlag, Outcome.DryRun],
+                Formats = Formats.Ignored,
+                NeedsCluster = false,
+                NeedsSystemAuthorities = static _ => false,
+                Run = Outcome.Of(Renew),
             },
         };
 
     private static Outcome Client(Invocation call)
     {
         if (call.Arguments is not [var word])
-            throw new CtlException(ExitCode.BadArguments, "cert client needs the name of one client");
+            throw CtlException.BadArguments("cert client needs the name of one client");
         var name = FolderAuthority.CheckName(GoText.ToUnicode(word));
         using var folder = new ClusterFolder(call);
         new FolderAuthority(folder, call).EnsureClient(name);
@@ -59,8 +63,8 @@ internal static class CertCommands
     private static Outcome Renew(Invocation call)
     {
         var names = call.Arguments.ConvertAll(static word => FolderAuthority.CheckName(GoText.ToUnicode(word)));
-        TimeSpan? within = call.Line.IsGiven(_within.Name)
-            ? TimeSpan.FromDays(Math.Min(call.Line.GetValue(_within), WithinDaysMax))
+        TimeSpan? within = call.IsGiven(WithinFlag)
+            ? TimeSpan.FromDays(Math.Min(call.Value(WithinFlag), WithinDaysMax))
             : null;
         return Change(call, "no certificate is due", authority =>
         {
@@ -77,7 +81,7 @@ internal static class CertCommands
                 authority.SwitchToNext()
             ),
             ["finish"] => Change(call, "no change of the CA is under way", static authority => authority.DropOld()),
-            _ => throw new CtlException(ExitCode.BadArguments, "cert new-ca needs its step: trust, switch or finish"),
+            _ => throw CtlException.BadArguments("cert new-ca needs its step: trust, switch or finish"),
         };
 
     private static Outcome Change(Invocation call, string unchanged, Action<FolderAuthority> change)

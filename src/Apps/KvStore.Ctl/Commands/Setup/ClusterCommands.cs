@@ -11,55 +11,58 @@ internal static class ClusterCommands
 {
     private static readonly TimeSpan _connectTimeout = TimeSpan.FromSeconds(1);
 
-    private static readonly Option<bool> _correct = Flag.Boolean(
-        "--correct",
-        "Replace the folder's members with these, if no member has started yet"
-    );
-    private static readonly Option<bool> _offline = Flag.Boolean(
-        "--offline",
-        "Change only the folder, and call no cluster: before a restore onto other machines"
-    );
-    private static readonly Option<string> _replace = Flag.Text(
-        "--replace",
-        "",
-        "The name of a member that is removed when the new one has caught up; with --offline, at once"
-    );
+    private static Flag<bool> CorrectFlag =>
+        Flag.Boolean("--correct", "Replace the folder's members with these, if no member has started yet");
+    private static Flag<bool> OfflineFlag =>
+        Flag.Boolean("--offline", "Change only the folder, and call no cluster: before a restore onto other machines");
+    private static Flag<string> ReplaceFlag =>
+        Flag.Text(
+            "--replace",
+            "",
+            "The name of a member that is removed when the new one has caught up; with --offline, at once"
+        );
 
-    public static Command Group { get; } =
+    public static CommandGroup Group { get; } =
         new("cluster", "Makes the files for a secure cluster, and for further members (KvStore only)")
         {
-            Subcommands =
+            new CtlCommand(
+                "add",
+                "Adds a member to the cluster, and makes the file for its machine",
+                MemberAddress.Syntax
+            )
             {
-                new CtlCommand(
-                    "add",
-                    "Adds a member to the cluster, and makes the file for its machine",
-                    MemberAddress.Syntax
-                )
-                {
-                    Flags = static () =>
-                        Outcome.Sorted(
-                            ClusterFolder.Flag,
-                            FolderAuthority.Days,
-                            _offline,
-                            MemberCommands.ReadReplica,
-                            _replace
-                        ),
-                    Run = static call => Outcome.ReportAsync(call, () => AddAsync(call)),
-                },
-                Outcome.Local(
-                    "create",
-                    "Makes a CA, certificates for clients, and one file for each member",
-                    MemberAddress.Syntax + "...",
-                    Create,
-                    _correct,
-                    ClusterFolder.Flag,
-                    FolderAuthority.Days
-                ),
-                new CtlCommand("remove", "Removes a member from the cluster, and its files from the folder", "<name>")
-                {
-                    Flags = static () => Outcome.Sorted(ClusterFolder.Flag, _offline),
-                    Run = static call => Outcome.ReportAsync(call, () => RemoveAsync(call)),
-                },
+                Example = "member4=10.0.0.4",
+                Flags = () =>
+                    [
+                        ClusterFolder.Flag,
+                        FolderAuthority.Days,
+                        OfflineFlag,
+                        MemberCommands.ReadReplica,
+                        ReplaceFlag,
+                        Outcome.DryRun,
+                    ],
+                Formats = Formats.Ignored,
+                Run = static call => Outcome.ReportAsync(call, () => AddAsync(call)),
+            },
+            new CtlCommand(
+                "create",
+                "Makes a CA, certificates for clients, and one file for each member",
+                MemberAddress.Syntax + "..."
+            )
+            {
+                Example = "member1=10.0.0.1 member2=10.0.0.2 member3=10.0.0.3",
+                Flags = () => [CorrectFlag, ClusterFolder.Flag, FolderAuthority.Days, Outcome.DryRun],
+                Formats = Formats.Ignored,
+                NeedsCluster = false,
+                NeedsSystemAuthorities = static _ => false,
+                Run = Outcome.Of(Create),
+            },
+            new CtlCommand("remove", "Removes a member from the cluster, and its files from the folder", "<name>")
+            {
+                Example = "member4",
+                Flags = () => [ClusterFolder.Flag, OfflineFlag, Outcome.DryRun],
+                Formats = Formats.Ignored,
+                Run = static call => Outcome.ReportAsync(call, () => RemoveAsync(call)),
             },
         };
 
@@ -72,7 +75,7 @@ internal static class ClusterCommands
         var record = ClusterRecord.Read(folder);
         if (record is not null && !HasJust(record, members))
         {
-            if (record.HasRun || !call.Line.GetValue(_correct))
+            if (record.HasRun || !call.Value(CorrectFlag))
             {
                 throw Outcome.Refusal(
                     $"{folder.Shown} is the folder of a cluster with other members: {record.InitialCluster}. "
@@ -168,8 +171,7 @@ internal static class ClusterCommands
     private static void CheckFounders(List<MemberAddress> members)
     {
         if (members.Count == 0)
-            throw new CtlException(
-                ExitCode.BadArguments,
+            throw CtlException.BadArguments(
                 "cluster create needs the members, such as m1=10.0.0.1 m2=10.0.0.2 m3=10.0.0.3"
             );
         foreach (var (at, member) in members.Index())
@@ -192,23 +194,22 @@ internal static class ClusterCommands
     private static async Task<Outcome> AddAsync(Invocation call)
     {
         if (call.Arguments is not [var word])
-            throw new CtlException(ExitCode.BadArguments, "cluster add needs one member, such as m4=10.0.0.4");
+            throw CtlException.BadArguments("cluster add needs one member, such as m4=10.0.0.4");
         var member = MemberAddress.Parse(word);
-        var replaced = call.Line.IsGiven(_replace.Name) ? GoText.ToUnicode(call.Line.GetRequiredValue(_replace)) : null;
-        var isOffline = call.Line.GetValue(_offline);
+        var replaced = call.IsGiven(ReplaceFlag) ? GoText.ToUnicode(call.Value(ReplaceFlag)) : null;
+        var isOffline = call.Value(OfflineFlag);
         if (replaced is "" || (replaced == member.Name && !isOffline))
-            throw new CtlException(ExitCode.BadArguments, "--replace needs the name of another member");
-        var isReplica = call.Line.GetValue(MemberCommands.ReadReplica);
+            throw CtlException.BadArguments("--replace needs the name of another member");
+        var isReplica = call.Value(MemberCommands.ReadReplica);
         if (isReplica && replaced is not null && !isOffline)
-            throw new CtlException(
-                ExitCode.BadArguments,
+            throw CtlException.BadArguments(
                 "--read-replica adds a further member to a running cluster; leave out --replace"
             );
         using var folder = new ClusterFolder(call);
         var authority = new FolderAuthority(folder, call);
         var record = RecordOf(call, folder);
         // Without the flag, an offline change keeps the role of the replaced member, or of the member itself.
-        if (isOffline && !call.Line.IsGiven(MemberCommands.ReadReplica.Name))
+        if (isOffline && !call.IsGiven(MemberCommands.ReadReplica))
         {
             var former = record.Members.Find(known => known.Name == replaced);
             isReplica = (former ?? record.Members.Find(known => Is(known, member)))?.IsReadReplica == true;
@@ -273,7 +274,7 @@ internal static class ClusterCommands
     private static async Task<Outcome> RemoveAsync(Invocation call)
     {
         if (call.Arguments is not [var word])
-            throw new CtlException(ExitCode.BadArguments, "cluster remove needs the name of one member");
+            throw CtlException.BadArguments("cluster remove needs the name of one member");
         var name = FolderAuthority.CheckName(GoText.ToUnicode(word));
         using var folder = new ClusterFolder(call);
         var authority = new FolderAuthority(folder, call);
@@ -282,7 +283,7 @@ internal static class ClusterCommands
             throw Outcome.Refusal($"{name} is a client, not a member");
         DropFiles(folder, name);
         ClusterRecord.CheckFolder(folder, authority);
-        var isRemoved = !call.Line.GetValue(_offline) && await new RecordedCluster(call, record).RemoveAsync(name);
+        var isRemoved = !call.Value(OfflineFlag) && await new RecordedCluster(call, record).RemoveAsync(name);
         record.Members.RemoveAll(member => member.Name == name);
         ClusterRecord.Refresh(folder, authority, record);
         var files = folder.Commit($"{name} is not a member");
@@ -292,7 +293,7 @@ internal static class ClusterCommands
     private static ClusterRecord RecordOf(Invocation call, ClusterFolder folder) =>
         ClusterRecord.Read(folder)
         ?? (
-            call.Line.GetValue(_offline)
+            call.Value(OfflineFlag)
                 ? throw Outcome.Refusal(
                     $"there is no {folder.ShownOf(ClusterRecord.FileName)}; check --dir, or first run \"kvctl cluster create\" with the present members"
                 )

@@ -11,40 +11,48 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class MemberMachineCommands
 {
-    private static readonly Option<string[]> _unset = Flag.Repeated("--unset", "Remove this variable; can be repeated");
-    private static readonly Option<bool> _undo = Flag.Boolean(
-        "--undo",
-        "Put back the settings from before the last change"
-    );
+    private static Flag<string[]> UnsetFlag => Flag.Repeated("--unset", "Remove this variable; can be repeated");
+    private static Flag<bool> UndoFlag => Flag.Boolean("--undo", "Put back the settings from before the last change");
 
-    public static Option<string> Directory { get; } =
+    public static Flag<string> Directory =>
         Flag.Text("--config-dir", "/etc/kvstore", "The directory with the member's kvstore.env and certs");
 
-    public static Command Configure { get; } =
-        Outcome.Local(
+    public static CtlCommand Configure { get; } =
+        new(
             "configure",
             "Changes settings of the member on this machine, if it would start with them (KvStore only)",
-            "[<variable>=<value>...]",
-            static call => OperatingSystem.IsLinux() ? RunConfigure(call) : throw new PlatformNotSupportedException(),
-            Directory,
-            _undo,
-            _unset
-        );
+            "[<variable>=<value>...]"
+        )
+        {
+            Example = "ETCD_LOG_LEVEL=debug",
+            Flags = () => [Directory, UndoFlag, UnsetFlag, Outcome.DryRun],
+            Formats = Formats.Ignored,
+            NeedsCluster = false,
+            Needs = Needs.Linux,
+            Run = Outcome.Of(static call =>
+                OperatingSystem.IsLinux() ? RunConfigure(call) : throw new PlatformNotSupportedException()
+            ),
+        };
 
-    public static Command Install { get; } =
-        Outcome.Local(
-            "install",
-            "Installs a member's file of `cluster` or `cert` on this machine (KvStore only)",
-            "<file>",
-            static call => OperatingSystem.IsLinux() ? RunInstall(call) : throw new PlatformNotSupportedException(),
-            Directory
-        );
+    public static CtlCommand Install { get; } =
+        new("install", "Installs a member's file of `cluster` or `cert` on this machine (KvStore only)", "<file>")
+        {
+            Example = "member1.member",
+            Flags = () => [Directory, Outcome.DryRun],
+            Formats = Formats.Ignored,
+            NeedsCluster = false,
+            Needs = Needs.Linux,
+            NeedsSystemAuthorities = static _ => false,
+            Run = Outcome.Of(static call =>
+                OperatingSystem.IsLinux() ? RunInstall(call) : throw new PlatformNotSupportedException()
+            ),
+        };
 
     [SupportedOSPlatform("linux")]
     private static Outcome RunInstall(Invocation call)
     {
         if (call.Arguments is not [var word])
-            throw new CtlException(ExitCode.BadArguments, "member install needs one file, such as m1.member");
+            throw CtlException.BadArguments("member install needs one file, such as m1.member");
         var path = GoText.ToUnicode(word);
         var file = MemberFile.Read(path);
         using var directory = new ConfigDirectory(call);
@@ -174,10 +182,9 @@ internal static class MemberMachineCommands
     private static Outcome RunConfigure(Invocation call)
     {
         var changes = Changes(call);
-        var undoes = call.Line.GetValue(_undo);
+        var undoes = call.Value(UndoFlag);
         if (undoes == changes.Count > 0)
-            throw new CtlException(
-                ExitCode.BadArguments,
+            throw CtlException.BadArguments(
                 "member configure needs either settings, such as ETCD_QUOTA_BACKEND_BYTES=8GiB, or --undo"
             );
         using var directory = new ConfigDirectory(call);
@@ -241,7 +248,7 @@ internal static class MemberMachineCommands
 
         List<(string Name, string? Value)> changes =
         [
-            .. call.Line.GetRequiredValue(_unset).Select(static name => (GoText.ToUnicode(name), (string?)null)),
+            .. call.Value(UnsetFlag).Select(static name => (GoText.ToUnicode(name), (string?)null)),
             .. call
                 .Arguments.Select(static word => GoText.ToUnicode(word).Split('=', 2))
                 .Select(static parts =>

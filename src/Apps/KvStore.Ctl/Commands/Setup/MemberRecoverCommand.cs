@@ -18,37 +18,44 @@ internal static class MemberRecoverCommand
         "warning: this data has never had another member. If your cluster had several, this is not its data, whatever "
         + "the term: the member has started without its disk, or on an early copy; mount the disk, or choose another member\n";
 
-    private static readonly Option<string> _bump = Flag.Text(
-        "--bump-revision",
-        "",
-        "Raise the revision by this number, instead of by the clock; 0 keeps it, and its history"
-    );
-
-    private static readonly Option<bool> _force = Flag.Boolean(
-        "--force",
-        "Recover even if other members may still serve, disk space seems short, or damage ends the log early"
-    );
-
-    public static Command Definition { get; } =
-        Outcome.Local(
-            "recover",
-            "Makes the stopped member on this machine a cluster of one, and keeps its old data (KvStore only)",
+    private static Flag<string> BumpFlag =>
+        Flag.Text(
+            "--bump-revision",
             "",
-            Run,
-            _bump,
-            _force,
-            MemberMachineCommands.Directory,
-            DataDirectory.Flag,
-            DataDirectory.WalFlag
+            "Raise the revision by this number, instead of by the clock; 0 keeps it, and its history"
         );
+
+    private static Flag<bool> ForceFlag =>
+        Flag.Boolean(
+            "--force",
+            "Recover even if other members may still serve, disk space seems short, or damage ends the log early"
+        );
+
+    public static CtlCommand Definition { get; } =
+        new(
+            "recover",
+            "Makes the stopped member on this machine a cluster of one, and keeps its old data (KvStore only)"
+        )
+        {
+            Example = "--dry-run",
+            Flags = () =>
+                [
+                    BumpFlag,
+                    ForceFlag,
+                    MemberMachineCommands.Directory,
+                    DataDirectory.Flag,
+                    DataDirectory.WalFlag,
+                    Outcome.DryRun,
+                ],
+            Formats = Formats.Ignored,
+            NeedsCluster = false,
+            Needs = Needs.Store,
+            Run = Outcome.Of(Run),
+        };
 
     private static Outcome Run(Invocation call)
     {
-        if (call.Arguments.Count > 0)
-            throw new CtlException(
-                ExitCode.BadArguments,
-                "member recover takes no argument; name a data directory with --data-dir"
-            );
+        call.RequireArguments(0, "member recover takes no argument; name a data directory with --data-dir");
         var bump = GivenBump(call.Line);
         var settings = LocalMember.Settings(call);
         var given = settings?.Directories ?? LocalMember.GivenDirectories(call);
@@ -87,7 +94,7 @@ internal static class MemberRecoverCommand
                 );
             if (identity?.Fence is { } fence)
                 call.Errors.Write(GoText.Of(Describe(fence)));
-            var lostKeys = RecoveryLosses.Report(call, data, isForced: call.Line.GetValue(_force));
+            var lostKeys = RecoveryLosses.Report(call, data, isForced: call.Value(ForceFlag));
             if (data is { IsUnusedRestore: true, Damage: null })
                 return Outcome.Unchanged($"{given.DataDirectory} is already a new cluster of one; start the member");
             var revision = NewRevision(data.Revision, bump, call.Environment.Time);
@@ -166,7 +173,7 @@ internal static class MemberRecoverCommand
 
     private static void RefuseUnlessForced(Invocation call, string fact, string remedy)
     {
-        if (!call.Line.GetValue(_force))
+        if (!call.Value(ForceFlag))
             throw Outcome.Refusal($"{fact}, so a recovery would make a second cluster; {remedy}, or use --force");
         call.Errors.Write(
             GoText.Of($"warning: {fact}; there will be two clusters, and each will lack the other's writes\n")
@@ -178,7 +185,7 @@ internal static class MemberRecoverCommand
 
     private static void ReportLackOfSpace(Invocation call, string lack)
     {
-        if (!Outcome.IsDryRun(call) && !call.Line.GetValue(_force))
+        if (!Outcome.IsDryRun(call) && !call.Value(ForceFlag))
             throw Outcome.Refusal($"{lack}; add space, but delete none of the member's data, or try it with --force");
         call.Errors.Write(GoText.Of($"warning: {lack}\n"));
     }
@@ -186,12 +193,11 @@ internal static class MemberRecoverCommand
     /// <summary>The value of --bump-revision. Null: derive the revision from the clock.</summary>
     private static long? GivenBump(ParseResult flags)
     {
-        if (flags.GetRequiredValue(_bump) is not { Length: > 0 } text)
+        if (flags.Value(BumpFlag) is not { Length: > 0 } text)
             return null;
         return GoNumbers.TryParseUnsigned(text, out var number, out var error)
             ? number
-            : throw new CtlException(
-                ExitCode.BadArguments,
+            : throw CtlException.BadArguments(
                 $"invalid argument {GoText.Quote(text)} for \"--bump-revision\" flag: {error}"
             );
     }

@@ -7,24 +7,23 @@ namespace KvStore.Ctl;
 /// <summary>Lifts the fence of a data directory (ADR 0077). A member that still objects raises it again.</summary>
 internal static class MemberTrustCommand
 {
-    public static Command Definition { get; } =
-        Outcome.Local(
+    public static CtlCommand Definition { get; } =
+        new(
             "trust",
-            "Lets the stopped member on this machine start with a data directory that was refused (KvStore only)",
-            "",
-            Run,
-            MemberMachineCommands.Directory,
-            DataDirectory.Flag,
-            DataDirectory.WalFlag
-        );
+            "Lets the stopped member on this machine start with a data directory that was refused (KvStore only)"
+        )
+        {
+            Example = "--data-dir /var/lib/kvstore",
+            Flags = () => [MemberMachineCommands.Directory, DataDirectory.Flag, DataDirectory.WalFlag, Outcome.DryRun],
+            Formats = Formats.All,
+            NeedsCluster = false,
+            Needs = Needs.Linux,
+            Run = Outcome.Of(Run),
+        };
 
     private static Outcome Run(Invocation call)
     {
-        if (call.Arguments.Count > 0)
-            throw new CtlException(
-                ExitCode.BadArguments,
-                "member trust takes no argument; name a data directory with --data-dir"
-            );
+        call.RequireArguments(0, "member trust takes no argument; name a data directory with --data-dir");
         var given = LocalMember.Settings(call)?.Directories ?? LocalMember.GivenDirectories(call);
         if (!Directory.Exists(given.DataDirectory))
             throw Outcome.Refusal($"there is no directory {given.DataDirectory}");

@@ -31,8 +31,7 @@ internal sealed class TopGatherer(Invocation call) : IDisposable
                 .Select(static asked => asked.Failure)
                 .MinBy(static failure => failure is GrpcException { Code: StatusCode.DeadlineExceeded })!;
         if (answers.Exists(answer => answer.Header.ClusterId != newest.Header.ClusterId))
-            throw new CtlException(
-                ExitCode.BadArguments,
+            throw CtlException.BadArguments(
                 "the endpoints belong to different clusters; give only endpoints of one cluster"
             );
 

@@ -49,7 +49,7 @@ internal sealed record TopQuery
             _ => Sorts.Contains(Sort) ? null : $"--sort must be one of {string.Join(", ", Sorts)}",
         };
         if (problem is not null)
-            throw new CtlException(ExitCode.BadArguments, problem);
+            throw CtlException.BadArguments(problem);
         return new TopRequest
         {
             Prefix = Prefix,
