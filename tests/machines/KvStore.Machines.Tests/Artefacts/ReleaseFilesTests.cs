@@ -54,6 +54,34 @@ public sealed class ReleaseFilesTests
     }
 
     [Fact]
+    public async Task CrashReport_IsResolvedToNames_ByTheManualsCommand()
+    {
+        using var folder = new TestFolder();
+        var page = await File.ReadAllTextAsync(Path.Combine(Checkout.Root, "docs/troubleshoot/index.md"));
+        var command = page.Split('`').Single(static code => code.Contains("addr2line", StringComparison.Ordinal));
+        var symbols = Release.FileOf("*.dbg.gz");
+        File.Copy(symbols, folder.Combine(Path.GetFileName(symbols)));
+        await Host.RunAsync("tar", "-xzf", Release.FileOf("*-linux-*.tar.gz"), "-C", folder.Path);
+        var server = Directory
+            .GetFiles(folder.Path, "kvstore", SearchOption.AllDirectories)
+            .Single(static path => path.EndsWith("/lib/kvstore/kvstore", StringComparison.Ordinal));
+        using var member = ServerProcess.OneMember(server, folder.Combine("data"));
+        var record = folder.Combine("data/member/last-run");
+        member.Start();
+        await member.UntilReadyAsync();
+        await Until.TrueAsync(() => File.Exists(record) && File.ReadAllText(record).Length > 0);
+
+        const int BusError = 7;
+        member.Process.Signal(BusError);
+        await member.Process.WaitForExitAsync(Timeouts.Usual);
+        File.Copy(record, folder.Combine("last-crash"));
+        var names = await Host.RunAsync("env", "-C", folder.Path, "sh", "-c", command);
+
+        // The frames below the handler depend on where the signal has interrupted the thread.
+        names.Should().MatchRegex(@"^on_fatal_signal at \S+/fatal-signals\.c:\d+\n\w.* at ");
+    }
+
+    [Fact]
     public void BillOfMaterials_NamesPackagesRuntimeAndSystemLibraries()
     {
         var bill = JsonNode.Parse(File.ReadAllText(Release.FileOf("*.cdx.json")))!;
