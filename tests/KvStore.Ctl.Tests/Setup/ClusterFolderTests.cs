@@ -235,6 +235,58 @@ public sealed class ClusterFolderTests : IDisposable
     }
 
     [Fact]
+    public async Task NewCertificates_AreReportedWithTheirExpiry_AlsoIfTheCaEndsEarlier()
+    {
+        string ExpiryOf(string name) =>
+            FormattableString.Invariant(
+                $"; valid until {Certificate(name).NotAfter.ToUniversalTime():yyyy-MM-dd HH:mm} UTC\n"
+            );
+
+        await _machine.InFolderAsync(_three);
+        (await _machine.InFolderAsync("cert", "renew", "--days=30")).Should().EndWith(ExpiryOf("member2"));
+        (await _machine.InFolderAsync("cert", "renew", "root", "--days=9000")).Should().EndWith(ExpiryOf("ca"));
+        (await _machine.InFolderAsync("cert", "client", "shop")).Should().EndWith(ExpiryOf("shop"));
+        (await _machine.InFolderAsync("cert", "renew", "--within=1")).Should().NotContain("valid until");
+    }
+
+    [Fact]
+    public async Task LinkedFiles_StayLinks_AndKeepTheirMode()
+    {
+        await _machine.InFolderAsync(_three);
+        await _machine.ShellAsync(
+            "mkdir safe; for f in ca.key ca.crt root.key; do mv cluster/$f safe; ln -s ../safe/$f cluster; done; chmod 644 safe/ca.crt"
+        );
+        var before = _machine.Files(_machine.PathOf("safe"));
+
+        foreach (var step in new[] { "trust", "switch", "finish" })
+            await _machine.InFolderAsync("cert", "new-ca", step);
+        await _machine.InFolderAsync("cert", "renew");
+
+        (await _machine.ShellAsync("find cluster -type l | sort | xargs; stat -c '%a %n' safe/* | xargs"))
+            .Should()
+            .Be("cluster/ca.crt cluster/ca.key cluster/root.key\n644 safe/ca.crt 600 safe/ca.key 600 safe/root.key\n");
+        _machine.Files(_machine.PathOf("safe")).Should().NotIntersectWith(before);
+        Certificates.WithKey(Certificate("root"), await File.ReadAllTextAsync(PathOf("root.key"))).Should().NotBeNull();
+    }
+
+    [Theory]
+    [InlineData("../unmounted/root.key", "is missing or no regular file")]
+    [InlineData("client.key", "which is also client.key")]
+    public async Task Renew_WithALinkThatCannotBeWritten_ChangesNothing(string target, string error)
+    {
+        await _machine.InFolderAsync(_three);
+        await _machine.ShellAsync($"mkdir unmounted; ln -sf {target} cluster/root.key");
+        const string State = "ls -A cluster unmounted; cat cluster/*.crt cluster/client.key";
+        var before = await _machine.ShellAsync(State);
+
+        var result = await _machine.AttemptAsync(In("cert", "renew"));
+
+        result.ExitCode.Should().Be(1);
+        result.Errors.Should().Contain(error);
+        (await _machine.ShellAsync(State)).Should().Be(before);
+    }
+
+    [Fact]
     public async Task Renew_InAFolderOfTheScript_KeepsNamesAndCa_AndOnlyWhatIsDue()
     {
         foreach (var what in new[] { "ca", "client root", "member member1 10.0.0.1,localhost" })

@@ -6,7 +6,7 @@ namespace KvStore.Ctl;
 /// <summary>
 /// The administrator's setup folder of one cluster. Changes collect in memory, and <see cref="Commit"/> applies them
 /// atomically: it writes them to a directory, renames that to `.pending`, and moves them into place. After a crash, the
-/// next command moves the rest.
+/// next command moves the rest. A file that is a link stays one: the file behind it gets the new text.
 /// </summary>
 internal sealed class ClusterFolder : IDisposable
 {
@@ -82,6 +82,7 @@ internal sealed class ClusterFolder : IDisposable
     {
         if (_changes.Count == 0)
             return Outcome.Unchanged(unchanged);
+        CheckLinks();
         if (!_isDryRun)
             Write();
         return Outcome.Changed(
@@ -107,6 +108,28 @@ internal sealed class ClusterFolder : IDisposable
         {
             // A damaged file is written anew.
             return false;
+        }
+    }
+
+    private bool IsLink(string name) => new FileInfo(PathOf(name)).LinkTarget is not null;
+
+    /// <summary>Refuses a link that cannot take its new text, while the folder is still unchanged.</summary>
+    private void CheckLinks()
+    {
+        var written = _changes.Keys.Where(name => _changes[name] is not null).ToList();
+        foreach (var name in written.Where(IsLink))
+        {
+            var target = FileNames.FollowLinks(PathOf(name));
+            var link = $"{ShownOf(name)} is a link to {target}";
+            if (!File.Exists(target) || FileNames.IsIrregular(target))
+                throw Outcome.Refusal($"{link}, which is missing or no regular file; put it back, or delete the link");
+            if (OperatingSystem.IsLinux() && !FileNames.MayChange(Path.GetDirectoryName(target)!))
+                throw Outcome.Refusal($"{link}, whose folder is not writable; allow that, or copy the file here");
+            var rival = written.Find(other =>
+                _changes[other] != _changes[name] && FileNames.FollowLinks(PathOf(other)) == target
+            );
+            if (rival is not null)
+                throw Outcome.Refusal($"{link}, which is also {rival}; give each of them a file of its own");
         }
     }
 
@@ -144,6 +167,8 @@ internal sealed class ClusterFolder : IDisposable
         {
             if (name.EndsWith(Deleted, StringComparison.Ordinal))
                 File.Delete(PathOf(name[..^Deleted.Length]));
+            else if (IsLink(name))
+                MoveBehindLink(name);
             else
                 File.Move(PathOf($"{Pending}/{name}"), PathOf(name), overwrite: true);
         }
@@ -151,6 +176,20 @@ internal sealed class ClusterFolder : IDisposable
         FileNames.Sync(PathOf(Pending));
         _files.DeleteDirectory(PathOf(Pending));
         FileNames.Sync(PathOf(Pending));
+    }
+
+    /// <summary>
+    /// Copies instead of renaming, because the linked file may be on another file system. The file keeps its mode and
+    /// owner, because other programs may read it.
+    /// </summary>
+    private void MoveBehindLink(string name)
+    {
+        var pending = PathOf($"{Pending}/{name}");
+        var target = FileNames.FollowLinks(PathOf(name));
+        var mode = OperatingSystem.IsWindows() ? SmallFiles.Private : File.GetUnixFileMode(target);
+        FileOwner? owner = OperatingSystem.IsLinux() && Environment.IsPrivilegedProcess ? FileOwner.Of(target) : null;
+        SmallFiles.Replace(target, File.ReadAllBytes(pending), mode, owner);
+        File.Delete(pending);
     }
 
     private void CreatePrivate(string directory)

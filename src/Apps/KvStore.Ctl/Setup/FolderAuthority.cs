@@ -37,6 +37,9 @@ internal sealed class FolderAuthority(ClusterFolder folder, Invocation call)
     public static Flag<long> Days =>
         Flag.Unsigned("--days", $"{DaysDefault}", "How many days new certificates are valid");
 
+    /// <summary>When the certificates that this command has issued expire. Null if it has issued none.</summary>
+    public DateTimeOffset? IssuedUntil { get; private set; }
+
     /// <summary>The names of the members and clients that have a certificate.</summary>
     public List<string> Holders => [.. folder.Names(".crt").Where(static name => !IsOfAuthority(name))];
 
@@ -226,6 +229,7 @@ internal sealed class FolderAuthority(ClusterFolder folder, Invocation call)
         var (certificate, key) = Certificates.Issue(signer, holder, _now, _life);
         folder.Set(name + ".crt", certificate);
         folder.Set(name + ".key", key);
+        IssuedUntil = Certificates.EndOf(Find(name)!);
     }
 
     private X509Certificate2 Signer(string keyFile)

@@ -56,8 +56,9 @@ internal static class CertCommands
             throw CtlException.BadArguments("cert client needs the name of one client");
         var name = FolderAuthority.CheckName(GoText.ToUnicode(word));
         using var folder = new ClusterFolder(call);
-        new FolderAuthority(folder, call).EnsureClient(name);
-        return folder.Commit($"{folder.ShownOf(name + ".crt")} exists");
+        var authority = new FolderAuthority(folder, call);
+        authority.EnsureClient(name);
+        return WithExpiry(folder.Commit($"{folder.ShownOf(name + ".crt")} exists"), authority);
     }
 
     private static Outcome Renew(Invocation call)
@@ -90,6 +91,14 @@ internal static class CertCommands
         var authority = new FolderAuthority(folder, call);
         change(authority);
         ClusterRecord.Refresh(folder, authority, ClusterRecord.Read(folder));
-        return folder.Commit(unchanged);
+        return WithExpiry(folder.Commit(unchanged), authority);
+    }
+
+    private static Outcome WithExpiry(Outcome outcome, FolderAuthority authority)
+    {
+        if (authority.IssuedUntil is not { } end)
+            return outcome;
+        var expiry = FormattableString.Invariant($"valid until {end.UtcDateTime:yyyy-MM-dd HH:mm} UTC");
+        return outcome with { Text = $"{outcome.Text}; {expiry}" };
     }
 }
