@@ -60,6 +60,33 @@ public sealed class LimitCommandTests(OneMember member)
     }
 
     [Theory]
+    [InlineData("/bytes\u00ff/", @"/bytes\xff/")]
+    [InlineData("/tab\t/", @"/tab\t/")]
+    [InlineData(@"/back\slash/", @"/back\\slash/")]
+    [InlineData("/quote\"/", "/quote\\\"/")]
+    public async Task Prefix_AsTheListShowsIt_MeansThatLimit(string prefix, string shown)
+    {
+        await RunAsync("limit", "set", prefix, "--keys=1");
+        (await RunAsync("limit", "list")).Should().Contain($"\"{shown}\": keys 0 of 1 ");
+
+        (await RunAsync("limit", "set", shown, "--keys=2")).Should().StartWith($"0 \"{shown}\": keys 0 of 2 ");
+        (await RunAsync("limit", "set", $"\"{shown}\"", "--keys=3")).Should().StartWith($"0 \"{shown}\": keys 0 of 3 ");
+        (await RunAsync("limit", "remove", shown)).Should().Be($"0 Limit of \"{shown}\" removed\n");
+        (await RunAsync("limit", "list")).Should().NotContain(prefix[..4]);
+    }
+
+    [Fact]
+    public async Task Prefix_WithABackslash_IsLiteral_UnlessOnlyTheEscapedOneHasALimit()
+    {
+        const string Literal = @"/both\n";
+        (await RunAsync("limit", "set", Literal, "--keys=1")).Should().StartWith("0 \"/both\\\\n\": ");
+        await RunAsync("limit", "set", "/both\n", "--keys=2");
+
+        (await RunAsync("limit", "remove", Literal)).Should().Be("0 Limit of \"/both\\\\n\" removed\n");
+        (await RunAsync("limit", "remove", Literal)).Should().Be("0 Limit of \"/both\\n\" removed\n");
+    }
+
+    [Theory]
     [InlineData("needs one prefix", "set", "--keys=1")]
     [InlineData("needs --keys, --bytes, --writes-per-second or --bytes-per-second", "set", "a")]
     [InlineData("must have 1 to 256 bytes", "set", "", "--keys=1")]

@@ -47,7 +47,8 @@ internal static class LimitCommands
 
     private static async Task SetAsync(Invocation call)
     {
-        var request = new LimitSetRequest { Prefix = PrefixOf(call) };
+        var prefix = ArgumentOf(call);
+        var request = new LimitSetRequest();
         if (call.IsGiven(KeysFlag))
             request.Keys = call.Value(KeysFlag);
         if (call.IsGiven(BytesFlag))
@@ -61,17 +62,18 @@ internal static class LimitCommands
                 "limit set command needs --keys, --bytes, --writes-per-second or --bytes-per-second"
             );
         var printer = call.Printer;
+        request.Prefix = await PrefixOfAsync(call, prefix);
         var answer = await ExplainedAsync(call.Client.Limits.SetAsync(request, call.Stopping));
         printer.Limits(answer, [answer.Use]);
     }
 
     private static async Task RemoveAsync(Invocation call)
     {
-        var request = new LimitRemoveRequest { Prefix = PrefixOf(call) };
+        var request = new LimitRemoveRequest { Prefix = await PrefixOfAsync(call, ArgumentOf(call)) };
         // The table format cannot print a confirmation, and must not fail the command after the limit is removed.
         var printer = call.Printer is TablePrinter ? new SimplePrinter(hex: false, call.Output) : call.Printer;
         var answer = await ExplainedAsync(call.Client.Limits.RemoveAsync(request, call.Stopping));
-        printer.Confirm(answer, $"Limit of {GoText.Quote(call.Arguments[0])} removed");
+        printer.Confirm(answer, $"Limit of {LimitRows.Shown(request.Prefix)} removed");
     }
 
     private static async Task ListAsync(Invocation call)
@@ -81,9 +83,26 @@ internal static class LimitCommands
         call.Printer.Limits(answer, answer.Limits);
     }
 
-    private static ByteString PrefixOf(Invocation call) =>
+    /// <summary>
+    /// The prefix that an argument means. `limit list` shows prefixes quoted and escaped, so that form of an existing
+    /// limit's prefix means that limit, with or without the quotation marks. A limit on the literal bytes comes first.
+    /// </summary>
+    private static async Task<ByteString> PrefixOfAsync(Invocation call, string argument)
+    {
+        var literal = GoText.ToBytes(argument);
+        if (!argument.AsSpan().ContainsAny('\\', '"'))
+            return literal;
+        var listed = await ExplainedAsync(call.Client.Limits.ListAsync(call.Stopping));
+        var prefixes = listed.Limits.Select(static use => use.Limit.Prefix).ToList();
+        if (prefixes.Contains(literal))
+            return literal;
+        string[] forms = [argument, $"\"{argument}\""];
+        return prefixes.Find(prefix => forms.Contains(LimitRows.Shown(prefix))) ?? literal;
+    }
+
+    private static string ArgumentOf(Invocation call) =>
         call.Arguments is [var prefix]
-            ? GoText.ToBytes(prefix)
+            ? prefix
             : throw CtlException.BadArguments($"limit {call.Command.Name} command needs one prefix as its argument");
 
     private static async Task<T> ExplainedAsync<T>(Task<T> answer)

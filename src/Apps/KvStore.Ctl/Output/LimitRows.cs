@@ -1,4 +1,5 @@
 using System.Globalization;
+using Google.Protobuf;
 using KvStore.Protocol.PrefixLimits;
 
 namespace KvStore.Ctl;
@@ -9,7 +10,7 @@ internal static class LimitRows
 
     public static string[] Of(LimitUse use) =>
         [
-            GoText.Quote(GoText.OfBytes(use.Limit.Prefix)),
+            Shown(use.Limit.Prefix),
             Share(use.UsedKeys, use.Limit.Keys, Number),
             Share(use.UsedBytes, use.Limit.Bytes, static bytes => GoNumbers.Size((ulong)bytes)),
             use.Limit.WritesPerSecond == 0 ? "unlimited" : Number(use.Limit.WritesPerSecond),
@@ -22,6 +23,8 @@ internal static class LimitRows
         return $"{cells[0]}: keys {cells[1]}, bytes {cells[2]}, writes per second {cells[3]}"
             + (use.Limit.BytesPerSecond == 0 ? "" : $", bytes per second {cells[4]}");
     }
+
+    public static string Shown(ByteString prefix) => GoText.Quote(GoText.OfBytes(prefix));
 
     private static string Share(long used, long limit, Func<long, string> format) =>
         limit == 0
