@@ -67,7 +67,7 @@ internal sealed record Diagnosis(string Summary, IReadOnlyList<Finding> Findings
         json.WriteEndArray();
     }
 
-    private static string NameOf(Severity? severity) =>
+    public static string NameOf(Severity? severity) =>
         severity switch
         {
             Severity.Critical => "critical",

@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using KvStore.Client;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
@@ -10,16 +11,26 @@ namespace KvStore.Ctl;
 /// yet, and after an interval all of them again. The calls of a round run in parallel, so frozen members cost at most
 /// one timeout per round. Then the servers' answers are compared.
 /// </summary>
-internal sealed class Examination(Invocation call) : IDisposable
+internal sealed class Examination(Invocation call, KvClientOptions options) : IDisposable
 {
     /// <summary>
     /// Servers that disagree are asked again for this long. It is enough for an election, or a change of the members.
     /// </summary>
     private static readonly TimeSpan _settleTimeout = TimeSpan.FromSeconds(3);
 
+    /// <summary>
+    /// The call timeout of a glance, unless --command-timeout is given. A person waits for it if a member hangs, and a
+    /// healthy member needs a small part of it, even across continents.
+    /// </summary>
+    private static readonly TimeSpan _glanceTimeout = TimeSpan.FromSeconds(2);
+
     private readonly List<MemberVisit> _visits = [];
-    private readonly MemberAddresses _addresses = new(call.ClientOptions.Endpoints);
+    private readonly MemberAddresses _addresses = new(options.Endpoints);
     private IReadOnlyList<Member> _members = [];
+    private ulong? _clusterId;
+    private List<MemberVisit> _given = [];
+    private List<(Member Member, MemberVisit? Visit)> _chosen = [];
+    private List<MemberVisit> _strays = [];
 
     /// <exception cref="ArgumentException">A given endpoint is invalid.</exception>
     public static async Task<ExaminedCluster> RunAsync(
@@ -29,35 +40,32 @@ internal sealed class Examination(Invocation call) : IDisposable
         CancellationToken stopping
     )
     {
-        using var examination = new Examination(call);
+        using var examination = new Examination(call, call.ClientOptions);
         return await examination.ReadAsync(interval, hashing, stopping);
+    }
+
+    /// <summary>
+    /// Finds the members and reads their present state. It does not watch them, and does not compare their answers.
+    /// </summary>
+    /// <exception cref="ArgumentException">A given endpoint is invalid.</exception>
+    public static async Task<ExaminedCluster> GlanceAsync(Invocation call)
+    {
+        var hasTimeout = call.IsGiven(GlobalFlags.CommandTimeoutFlag);
+        var timeout = hasTimeout ? GlobalFlags.CommandTimeout(call.Line) : _glanceTimeout;
+        using var examination = new Examination(call, call.ClientOptions with { CallTimeout = timeout });
+        await examination.FindMembersAsync(call.Stopping);
+        // The rounds may lie seconds apart, but only statuses of one moment show how far a member is behind.
+        await Task.WhenAll(examination.Compared().Select(visit => visit.RefreshStatusAsync(call.Stopping)));
+        call.Stopping.ThrowIfCancellationRequested();
+        return examination.Facts();
     }
 
     public void Dispose() => _visits.ForEach(static visit => visit.Dispose());
 
     private async Task<ExaminedCluster> ReadAsync(TimeSpan interval, Hashing hashing, CancellationToken stopping)
     {
-        var given = await VisitAsync(call.ClientOptions.Endpoints, stopping);
-        _members = MembersOf(given.Select(static visit => visit.Reading));
-        var incomplete = _members.Where(member => !IsComplete(BestVisit(member, clusterId: null)?.Reading, member));
-        await VisitAsync([.. incomplete.SelectMany(UrlsOf)], stopping);
-
-        var clusterId = given
-            .Find(visit => ReferenceEquals(visit.Reading.Members, _members))
-            ?.Reading.Status?.Header.ClusterId;
-        var chosen = _members
-            .OrderBy(static member => member.Name, StringComparer.Ordinal)
-            .Select(member => (Member: member, Visit: BestVisit(member, clusterId)))
-            .ToList();
-        var strays = given.FindAll(visit =>
-            !chosen.Exists(pair =>
-                pair.Visit == visit
-                || IsOf(visit.Reading, pair.Member, clusterId)
-                || (visit.Reading.Id is null && IsAdvertised(visit, pair.Member))
-            )
-        );
-        var watched = chosen.Select(static pair => pair.Visit).OfType<MemberVisit>().Union(given).ToList();
-        await Task.WhenAll(watched.Select(visit => visit.WatchAsync(interval, stopping)));
+        await FindMembersAsync(stopping);
+        await Task.WhenAll(Watched().Select(visit => visit.WatchAsync(interval, stopping)));
 
         for (
             var began = call.Environment.Time.GetTimestamp();
@@ -79,33 +87,62 @@ internal sealed class Examination(Invocation call) : IDisposable
         );
         stopping.ThrowIfCancellationRequested();
         return Facts() with { OwnCertificates = [.. OwnCertificates(call.ClientOptions.Tls)] };
-
-        List<MemberVisit> Compared() =>
-            watched.FindAll(visit => visit.Reading.Status is { } status && status.Header.ClusterId == clusterId);
-
-        ExaminedCluster Facts() =>
-            new(
-                call.Environment.Time.GetUtcNow(),
-                [
-                    .. chosen.Select(pair => new ExaminedMember(pair.Member, pair.Visit?.Reading)
-                    {
-                        IsForeign = IsForeign(pair.Visit?.Reading, clusterId),
-                        IsGiven = given.Contains(pair.Visit!),
-                    }),
-                ],
-                [.. strays.Select(static visit => visit.Reading)]
-            )
-            {
-                Compared = [.. Compared().Select(static visit => visit.Reading)],
-            };
     }
+
+    /// <summary>The first two rounds.</summary>
+    private async Task FindMembersAsync(CancellationToken stopping)
+    {
+        _given = await VisitAsync(options.Endpoints, stopping);
+        _members = MembersOf(_given.Select(static visit => visit.Reading));
+        var incomplete = _members.Where(member => !IsComplete(BestVisit(member, clusterId: null)?.Reading, member));
+        await VisitAsync([.. incomplete.SelectMany(UrlsOf)], stopping);
+
+        _clusterId = _given
+            .Find(visit => ReferenceEquals(visit.Reading.Members, _members))
+            ?.Reading.Status?.Header.ClusterId;
+        _chosen =
+        [
+            .. _members
+                .OrderBy(static member => member.Name, StringComparer.Ordinal)
+                .Select(member => (member, BestVisit(member, _clusterId))),
+        ];
+        _strays = _given.FindAll(visit =>
+            !_chosen.Exists(pair =>
+                pair.Visit == visit
+                || IsOf(visit.Reading, pair.Member, _clusterId)
+                || (visit.Reading.Id is null && IsAdvertised(visit, pair.Member))
+            )
+        );
+    }
+
+    private List<MemberVisit> Watched() =>
+        [.. _chosen.Select(static pair => pair.Visit).OfType<MemberVisit>().Union(_given)];
+
+    private List<MemberVisit> Compared() =>
+        Watched().FindAll(visit => visit.Reading.Status is { } status && status.Header.ClusterId == _clusterId);
+
+    private ExaminedCluster Facts() =>
+        new(
+            call.Environment.Time.GetUtcNow(),
+            [
+                .. _chosen.Select(pair => new ExaminedMember(pair.Member, pair.Visit?.Reading)
+                {
+                    IsForeign = IsForeign(pair.Visit?.Reading, _clusterId),
+                    IsGiven = _given.Contains(pair.Visit!),
+                }),
+            ],
+            [.. _strays.Select(static visit => visit.Reading)]
+        )
+        {
+            Compared = [.. Compared().Select(static visit => visit.Reading)],
+        };
 
     /// <summary>Queries only the addresses that were not queried yet.</summary>
     private async Task<List<MemberVisit>> VisitAsync(IEnumerable<string> endpoints, CancellationToken stopping)
     {
         var before = _visits.Count;
         foreach (var endpoint in endpoints.Where(endpoint => !_visits.Exists(visit => IsAt(visit, endpoint))))
-            _visits.Add(new MemberVisit(endpoint, call.ClientOptions, call.Environment.Time));
+            _visits.Add(new MemberVisit(endpoint, options, call.Environment.Time));
         var added = _visits[before..];
         await Task.WhenAll(added.Select(visit => visit.AskAsync(stopping)));
         return added;

@@ -80,6 +80,15 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
         };
     }
 
+    /// <summary>Reads the status again. A failed call leaves the earlier status.</summary>
+    public async Task RefreshStatusAsync(CancellationToken stopping)
+    {
+        using var limit = Limited(TimeSpan.Zero, stopping);
+        var (status, _) = await TryAsync(StatusAsync(limit.Token));
+        if (status is not null && status.Header.MemberId == Reading.Id)
+            Reading = Reading with { Status = status };
+    }
+
     /// <summary>
     /// Reads the status in the middle of the interval, and the status and metrics at its end. A failed call leaves the
     /// earlier values.

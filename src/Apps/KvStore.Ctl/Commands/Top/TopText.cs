@@ -63,7 +63,7 @@ internal static class TopText
 
         foreach (var table in tables)
             lines.AddRange(["", .. Aligned(table, width)]);
-        return [.. lines.Take(height).Select(line => Shortened(line, width))];
+        return [.. lines.Take(height).Select(line => TextColumns.Shortened(line, width))];
     }
 
     /// <summary>Escapes control characters and invalid UTF-8 as Go does.</summary>
@@ -170,13 +170,9 @@ internal static class TopText
         var nameWidth = Math.Max(NameWidthMin, Math.Min(table.Max(static row => row[0].Length), width - widths.Sum()));
         return table.Select(row =>
             (
-                Shortened(row[0], nameWidth).PadRight(nameWidth)
+                TextColumns.Shortened(row[0], nameWidth).PadRight(nameWidth)
                 + string.Concat(widths.Select((cell, column) => row[column + 1].PadLeft(cell)))
             ).TrimEnd()
         );
     }
-
-    /// <summary>Removes the middle, because the names in a table often differ only at their end.</summary>
-    private static string Shortened(string text, int width) =>
-        text.Length <= width ? text : $"{text[..(width / 3)]}~{text[^(width - (width / 3) - 1)..]}";
 }
