@@ -23,11 +23,6 @@ internal static class Ids
         id = unchecked((long)bits);
         return true;
     }
-
-    public static ulong Member(string text) =>
-        GoNumbers.TryParseHexUInt64(text, out var id, out var error)
-            ? id
-            : throw CtlException.BadArguments($"bad member ID arg ({error}), expecting ID in Hex");
 }
 
 /// <summary>Checks the required flags of a command, with cobra's error text.</summary>

@@ -35,20 +35,20 @@ internal static class MemberCommands
                 Effect = Effect.Reads,
                 Run = ListAsync,
             },
-            new CtlCommand("promote", "Promotes a non-voting member in the cluster", "<memberID>")
+            new CtlCommand("promote", "Promotes a non-voting member in the cluster", "<memberID or name>")
             {
                 Formats = Formats.SimpleJsonAndProtobuf,
                 Run = PromoteAsync,
             },
             MemberRecoverCommand.Definition,
             MemberReplaceCommand.Definition,
-            new CtlCommand("remove", "Removes a member from the cluster", "<memberID>")
+            new CtlCommand("remove", "Removes a member from the cluster", "<memberID or name>")
             {
                 Formats = Formats.SimpleJsonAndProtobuf,
                 Run = RemoveAsync,
             },
             MemberTrustCommand.Definition,
-            new CtlCommand("update", "Updates a member in the cluster", "<memberID> [options]")
+            new CtlCommand("update", "Updates a member in the cluster", "<memberID or name> [options]")
             {
                 Flags = () => [PeerUrlsFlag, ReadReplica],
                 Formats = Formats.SimpleJsonAndProtobuf,
@@ -155,7 +155,7 @@ internal static class MemberCommands
 
     private static async Task RemoveAsync(Invocation call)
     {
-        var id = OnlyId(call);
+        var id = await OnlyIdAsync(call);
         call.Printer.MemberRemove(
             id,
             await call.Client.Cluster.RemoveAsync(new MemberRemoveRequest { ID = id }, call.Stopping)
@@ -164,7 +164,7 @@ internal static class MemberCommands
 
     private static async Task PromoteAsync(Invocation call)
     {
-        var id = OnlyId(call);
+        var id = await OnlyIdAsync(call);
         call.Printer.MemberPromote(
             id,
             await call.Client.Cluster.PromoteAsync(new MemberPromoteRequest { ID = id }, call.Stopping)
@@ -173,7 +173,7 @@ internal static class MemberCommands
 
     private static async Task UpdateAsync(Invocation call)
     {
-        var id = OnlyId(call);
+        var id = await OnlyIdAsync(call);
         if (call.IsGiven(ReadReplica))
         {
             if (call.IsGiven(PeerUrlsFlag))
@@ -192,10 +192,13 @@ internal static class MemberCommands
         call.Printer.MemberUpdate(id, await call.Client.Cluster.UpdateAsync(request, call.Stopping));
     }
 
-    private static ulong OnlyId(Invocation call) =>
-        call.Arguments.Count == 1
-            ? Ids.Member(call.Arguments[0])
-            : throw CtlException.BadArguments("member ID is not provided");
+    private static Task<ulong> OnlyIdAsync(Invocation call)
+    {
+        call.RequireArguments(1, "member ID is not provided");
+        return MemberNames.IdOfAsync(call, call.Arguments[0], static error =>
+            $"bad member ID arg ({error}), expecting ID in Hex"
+        );
+    }
 
     private static string[] Urls(Invocation call) =>
         call.Value(PeerUrlsFlag) is { Length: > 0 } urls

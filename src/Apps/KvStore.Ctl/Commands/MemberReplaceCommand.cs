@@ -195,12 +195,8 @@ internal sealed record ReplacementState
 
     private static MemberProgress? Find(IEnumerable<MemberProgress> members, string idOrName)
     {
-        var fitting = members
-            .Where(member => GoText.Of(member.Member.Name) == idOrName || IsId(idOrName, member.Member.ID))
-            .ToList();
-        return fitting.Count < 2
-            ? fitting.FirstOrDefault()
-            : throw CtlException.BadArguments($"several members have the name {idOrName}; use the ID");
+        var found = MemberNames.Find(members.Select(static progress => progress.Member), idOrName);
+        return members.FirstOrDefault(progress => ReferenceEquals(progress.Member, found));
     }
 
     /// <summary>
@@ -209,9 +205,6 @@ internal sealed record ReplacementState
     /// </summary>
     private static bool IsOrWas(ulong id, string idOrName) =>
         idOrName.Length < IdDigitsMin || !GoNumbers.TryParseHexUInt64(idOrName, out var given, out _) || given == id;
-
-    private static bool IsId(string text, ulong id) =>
-        GoNumbers.TryParseHexUInt64(text, out var given, out _) && given == id;
 }
 
 /// <summary>

@@ -5,7 +5,7 @@ namespace KvStore.Ctl;
 internal static class MoveLeaderCommand
 {
     public static CtlCommand Definition { get; } =
-        new("move-leader", "Transfers leadership to another etcd cluster member.", "<transferee-member-id>")
+        new("move-leader", "Transfers leadership to another etcd cluster member.", "<transferee-member-id or name>")
         {
             Formats = Formats.SimpleJsonAndProtobuf,
             Run = RunAsync,
@@ -15,8 +15,7 @@ internal static class MoveLeaderCommand
     private static async Task RunAsync(Invocation call)
     {
         call.RequireArguments(1, "move-leader command needs 1 argument");
-        if (!GoNumbers.TryParseHexUInt64(call.Arguments[0], out var target, out var error))
-            throw CtlException.BadArguments(error);
+        var target = await MemberNames.IdOfAsync(call, call.Arguments[0], static error => error);
         foreach (var endpoint in call.Endpoints)
         {
             using var client = call.ClientOf(GoText.ToUnicode(endpoint));
