@@ -59,7 +59,10 @@ public sealed class ArchiveRestoreTests(ArchivingMember member) : IClassFixture<
         (await member.SucceedAsync("archive", "list", url))
             .Should()
             .Contain($"continues history {old.History} from revision {answer.Kvs[0].ModRevision}");
-        (await member.CtlAsync("archive", "get", url, "cluster"))
+        (await member.SucceedAsync("archive", "get", url, "cluster", "--endpoints", members[0].Endpoint))
+            .Should()
+            .Be("cluster\ngood\n", "it takes the history of the cluster at the endpoints");
+        (await member.CtlAsync("archive", "restore", url, "--data-dir", member.Folder.Combine("unchosen")))
             .Errors.Should()
             .Contain("has several histories")
             .And.Contain(next.History);

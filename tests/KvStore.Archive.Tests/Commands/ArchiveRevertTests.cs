@@ -427,7 +427,7 @@ public sealed class ArchiveRevertTests(ArchivingMember member) : IClassFixture<A
 
     [Theory]
     [InlineData("needs --prefix", "--to-time", "now")]
-    [InlineData("needs --to-time, --to-revision or --to-index", "--prefix", "")]
+    [InlineData("needs --at, --rev or --to-index", "--prefix", "")]
     public async Task Revert_GuessesNeitherKeysNorMoment(string message, params string[] flags)
     {
         var result = await member.CtlAsync(["archive", "revert", member.Url, .. flags]);

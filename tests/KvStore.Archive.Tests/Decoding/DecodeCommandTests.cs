@@ -23,7 +23,7 @@ public sealed partial class DecodeCommandTests(ArchivingMember member) : IClassF
         var variables = new Dictionary<string, string>
         {
             ["PATH"] = Path.GetDirectoryName(Checkout.Ctl) + ":" + Environment.GetEnvironmentVariable("PATH"),
-            ["ARCHIVE"] = member.Url,
+            ["KVCTL_ARCHIVE_URL"] = member.Url,
             ["REVISION"] = first.Revision.ToString(),
             ["KVCTL_ENDPOINTS"] = member.Server.Endpoint,
             ["KVCTL_COMMAND_TIMEOUT"] = "60s",

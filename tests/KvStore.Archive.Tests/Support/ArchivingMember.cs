@@ -21,6 +21,9 @@ public sealed class ArchivingMember : IAsyncLifetime
     /// <summary>Further flags of the member.</summary>
     public string[] Flags { get; init; } = ["--max-txn-ops", "20"];
 
+    /// <summary>Further environment variables of kvctl.</summary>
+    public Dictionary<string, string> Variables { get; } = [];
+
     public static KvClientOptions OptionsFor(ServerProcess member) =>
         new()
         {
@@ -71,7 +74,7 @@ public sealed class ArchivingMember : IAsyncLifetime
     internal async Task<ProcessResult> CtlAsync(StringWriter output, SortSpace space, params string[] words)
     {
         using var errors = new StringWriter();
-        var variables = new Dictionary<string, string>
+        var variables = new Dictionary<string, string>(Variables)
         {
             ["KVCTL_COMMAND_TIMEOUT"] = "60s",
             ["KVCTL_DIAL_TIMEOUT"] = "60s",

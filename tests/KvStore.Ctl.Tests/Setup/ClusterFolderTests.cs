@@ -55,6 +55,23 @@ public sealed class ClusterFolderTests : IDisposable
     }
 
     [Fact]
+    public async Task KvctlEnv_NamesTheArchiveOfTheSettings_AndKeepsAddedLines()
+    {
+        const string Show = ". cluster/kvctl.env; printenv KVCTL_ARCHIVE_URL KVCTL_ARCHIVE_KEY_FILE";
+        await _machine.ShellAsync(
+            "mkdir cluster; printf '%s\\n' 'ETCD_ARCHIVE_URL=s3://b/p?region=r&path-style=false' ETCD_ARCHIVE_KEY_FILE=/k > cluster/settings.env"
+        );
+        await _machine.InFolderAsync(_three);
+        (await _machine.ShellAsync(Show)).Should().Be("s3://b/p?region=r&path-style=false\n/k\n");
+
+        await _machine.ShellAsync(
+            "echo export KVCTL_ARCHIVE_KEY_FILE=/own >> cluster/kvctl.env; sed -i s,b/p,b/q, cluster/settings.env"
+        );
+        await _machine.ChangesOnceAsync(In("cluster", "remove", "member3", "--offline"));
+        (await _machine.ShellAsync(Show)).Should().Be("s3://b/q?region=r&path-style=false\n/own\n");
+    }
+
+    [Fact]
     public async Task Create_NamesTheNextStep_AndMistypedSettings()
     {
         await _machine.ShellAsync(

@@ -51,7 +51,7 @@ internal static class CommandChecks
         if (flag.Name == Outcome.DryRun.Name)
             return Array.Find([name, "ETCDCTL_DRY_RUN"], each => AsksForDryRun(variables, each));
         var value = ValueOf(variables, name);
-        if (value.Length == 0 || value == flag.HelpName)
+        if (value.Length == 0 || value == flag.HelpName || name == ArchiveVariables.KeyFile)
             return null;
         // A script's own KVCTL_PREFIX=/app/ does not mean the switch --prefix.
         var isMeant =

@@ -10,10 +10,17 @@ internal static class Variables
     private static readonly string[] _prefixes = ["KVCTL_", "ETCDCTL_"];
 
     /// <summary>
-    /// Variables that are not flags: the default arguments of `watch`, and the API version that older versions of
-    /// etcdctl read.
+    /// Variables that are not global flags: the default arguments of `watch`, the API version that older versions of
+    /// etcdctl read, and the <see cref="ArchiveVariables"/>.
     /// </summary>
-    private static readonly string[] _nonFlagSuffixes = ["WATCH_KEY", "WATCH_RANGE_END", "API"];
+    private static readonly string[] _nonFlagSuffixes =
+    [
+        "WATCH_KEY",
+        "WATCH_RANGE_END",
+        "API",
+        "ARCHIVE_URL",
+        "ARCHIVE_KEY_FILE",
+    ];
 
     /// <summary>
     /// Parses the command line again, with a flag inserted at its start for each environment variable that sets a

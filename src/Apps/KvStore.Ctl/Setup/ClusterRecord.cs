@@ -15,6 +15,8 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
 
     public const string OwnSettings = "settings.env";
 
+    private const string ShellFile = "kvctl.env";
+
     /// <summary>All members, with the read replicas, as a joining member needs them.</summary>
     public string InitialCluster => ListOf(Members);
 
@@ -68,7 +70,7 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
         if (record is null)
             return;
         folder.Set(FileName, record.ToText());
-        folder.Set("kvctl.env", record.ShellSettings(folder));
+        folder.Set(ShellFile, record.ShellSettings(folder));
     }
 
     /// <summary>
@@ -172,16 +174,49 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
         // INITIAL_CLUSTER and READ_REPLICAS are for a restore. If all voters are lost, the replicas take their place.
         var hasVoter = Members.Exists(static member => !member.IsReadReplica);
         var replicas = Members.FindAll(member => member.IsReadReplica && hasVoter);
+        var settings = ReadOwnSettings(folder);
+        string Export(string variable, string setting) =>
+            settings.Find(own => own.Key == setting).Value is [_, ..] value
+                ? $"export {variable}={Quoted(value)}\n"
+                : "";
+
+        var archive =
+            Export(ArchiveVariables.Url, "ETCD_ARCHIVE_URL")
+            + Export(ArchiveVariables.KeyFile, "ETCD_ARCHIVE_KEY_FILE");
         return $"""
-            # Load this file in a shell to use kvctl with all rights. The commands "kvctl cluster" write it anew.
+            # Load this file in a shell to use kvctl with all rights. kvctl rewrites it, but keeps lines that you append.
             export KVCTL_ENDPOINTS={Quoted(string.Join(',', Members.SelectMany(static member => member.ClientUrls)))}
             export KVCTL_CACERT={Quoted(folder.PathOf(FolderAuthority.Bundle))}
             export KVCTL_CERT={Quoted(folder.PathOf("root.crt"))}
             export KVCTL_KEY={Quoted(folder.PathOf("root.key"))}
-            INITIAL_CLUSTER={Quoted(ListOf(Members.Except(replicas)))}
+            {archive}INITIAL_CLUSTER={Quoted(ListOf(Members.Except(replicas)))}
             READ_REPLICAS={Quoted(ListOf(replicas))}
-
+            {AddedLines(folder)}
             """;
+    }
+
+    /// <summary>The text that the administrator has put after the generated lines of kvctl.env.</summary>
+    private static string AddedLines(ClusterFolder folder)
+    {
+        string[] lines;
+        try
+        {
+            lines = (folder.Read(ShellFile) ?? "").Split('\n');
+        }
+        catch (IOException)
+        {
+            // A damaged file is written anew.
+            return "";
+        }
+
+        var added = lines
+            .SkipWhile(static line => !line.StartsWith("INITIAL_CLUSTER=", StringComparison.Ordinal))
+            .Skip(1);
+        // The files of early releases lack the line READ_REPLICAS.
+        return string.Join(
+            '\n',
+            added.SkipWhile(static line => line.StartsWith("READ_REPLICAS=", StringComparison.Ordinal))
+        );
     }
 }
 

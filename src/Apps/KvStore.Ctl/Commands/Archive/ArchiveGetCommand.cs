@@ -5,23 +5,23 @@ namespace KvStore.Ctl;
 /// <summary>`archive get`: like `get`, but reads the archive instead of a cluster.</summary>
 internal static class ArchiveGetCommand
 {
-    private static Flag<string> AtFlag =>
-        Flag.Text("--at", "", $"The moment: {ArchiveCommands.Time} (the latest if none given)");
     private static Flag<bool> PrefixFlag => Flag.Boolean("--prefix", "Get keys with matching prefix");
-    private static Flag<long> RevFlag => Flag.Unsigned("--rev", "0", "The moment, as a revision");
 
     public static CtlCommand Definition { get; } =
-        new("get", "Gets a key or a prefix as it was at an archived moment", "<url> <key>")
+        new("get", "Gets a key or a prefix as it was at an archived moment", "[<url>] <key>")
         {
             Example = "file:///srv/archive /app/colour --rev 1200",
             Flags = () =>
                 [
                     .. OpenedArchive.Flags,
-                    AtFlag,
+                    OpenedArchive.AtFlag with
+                    {
+                        Description = $"{OpenedArchive.AtFlag.Description} (the latest if none given)",
+                    },
                     .. ValueDisplay.Flags,
                     PrefixFlag,
                     DecodingPrinter.ValueOnlyFlag,
-                    RevFlag,
+                    OpenedArchive.RevFlag,
                 ],
             NeedsCluster = false,
             Effect = Effect.Reads,
@@ -35,10 +35,10 @@ internal static class ArchiveGetCommand
         using var keys = new ArchivedKeys(call.Environment.SortSpace, mayStayInMemory: true);
         var revision = await OpenedArchive.WithAsync(call, 2, archive =>
         {
-            var wanted = GoText.ToBytes(call.Arguments[1]);
+            var wanted = GoText.ToBytes(call.Arguments[^1]);
             if (wanted.IsEmpty && !isPrefix)
                 throw CtlException.BadArguments("etcdserver: key is not provided");
-            var replay = archive.Replay(AtFlag, RevFlag);
+            var replay = archive.Replay(archive.Moment());
             keys.Read(
                 replay,
                 key => isPrefix ? key.StartsWith(wanted.Span) : key.SequenceEqual(wanted.Span),

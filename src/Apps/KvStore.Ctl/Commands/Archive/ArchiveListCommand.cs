@@ -9,7 +9,7 @@ namespace KvStore.Ctl;
 internal static class ArchiveListCommand
 {
     public static CtlCommand Definition { get; } =
-        new("list", "Lists the histories of an archive, and the moments that each can restore", "<url>")
+        new("list", "Lists the histories of an archive, and the moments that each can restore", "[<url>]")
         {
             Example = "file:///srv/archive",
             Flags = () => OpenedArchive.Flags,
@@ -22,9 +22,7 @@ internal static class ArchiveListCommand
     private static async Task RunAsync(Invocation call)
     {
         var isJson = call.WantsJson;
-        var histories = await OpenedArchive.WithAsync(call, 1, static archive =>
-            archive.Wanted.ConvertAll(history => Describe(archive.ReaderOf(history)))
-        );
+        var histories = await OpenedArchive.WithAsync(call, 1, Read, needsKey: false);
         histories = [.. histories.OrderBy(static history => history.Spans.LastOrDefault()?.End.Time)];
         foreach (var hole in histories.SelectMany(static history => history.Holes))
             call.Errors.Write(
@@ -40,9 +38,16 @@ internal static class ArchiveListCommand
             histories.ForEach(history =>
                 call.Output.Write(GoText.Of(string.Concat(Lines(history).Select(static line => line + "\n"))))
             );
+
+        List<ListedHistory> Read(OpenedArchive archive)
+        {
+            var wanted = archive.Wanted;
+            var current = RunningHistory.Find(call);
+            return wanted.ConvertAll(history => Describe(archive.ReaderOf(history), current));
+        }
     }
 
-    private static ListedHistory Describe(ArchiveReader reader)
+    private static ListedHistory Describe(ArchiveReader reader, string? current)
     {
         ArchiveLineage? lineage;
         try
@@ -63,6 +68,7 @@ internal static class ArchiveListCommand
             spans
         )
         {
+            IsCurrent = ArchiveNames.Folder(reader.History) == current,
             Holes = ArchiveSpans.Holes(reader),
             FinalGap = ArchiveSpans.FinalGapOf(reader, spans),
         };
@@ -75,7 +81,8 @@ internal static class ArchiveListCommand
                 history.Origin is { } origin
                     ? $", continues history {ArchiveNames.Folder(origin.Parent)} from revision {origin.Branch}"
                     : ""
-            );
+            )
+            + (history.IsCurrent ? ", current" : "");
         if (history.Spans.Count == 0)
             yield return "  no base, so nothing can be restored yet";
         foreach (var span in history.Spans)
@@ -97,6 +104,7 @@ internal static class ArchiveListCommand
             ["history"] = ArchiveNames.Folder(history.Id),
             ["parent"] = history.Origin is null ? null : ArchiveNames.Folder(history.Origin.Parent),
             ["parent_revision"] = history.Origin?.Branch.Value,
+            ["current"] = history.IsCurrent,
             ["bytes"] = history.Bytes,
             ["missing"] = new JsonArray([.. history.Holes.Select(static name => JsonValue.Create(name))]),
             ["spans"] = new JsonArray([
@@ -120,6 +128,9 @@ internal static class ArchiveListCommand
 
     private sealed record ListedHistory(ulong Id, ArchiveLineage? Origin, long Bytes, List<ArchiveSpan> Spans)
     {
+        /// <summary>Whether a running cluster is known to archive into this history.</summary>
+        public required bool IsCurrent { get; init; }
+
         public required List<string> Holes { get; init; }
 
         public required FinalGap? FinalGap { get; init; }

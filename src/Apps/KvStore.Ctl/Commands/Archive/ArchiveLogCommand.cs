@@ -20,7 +20,7 @@ internal sealed class ArchiveLogCommand(Invocation call, bool isJson, List<ByteS
     private static Flag<string> ToFlag => Flag.Text("--to", "", $"End at {ArchiveCommands.Time}");
 
     public static CtlCommand Definition { get; } =
-        new("log", "Shows who changed what and when", "<url>")
+        new("log", "Shows who changed what and when", "[<url>]")
         {
             Example = "file:///srv/archive --prefix /app/",
             Flags = () => [.. OpenedArchive.Flags, .. ValueDisplay.Flags, FromFlag, PrefixFlag, ToFlag],

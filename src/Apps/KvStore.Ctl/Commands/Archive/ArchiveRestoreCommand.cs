@@ -15,7 +15,7 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
 {
     private const int PieceBytes = 1 << 20;
 
-    private readonly ArchiveReplay _replay = archive.Replay(archive.Moment());
+    private readonly ArchiveReplay _replay = ReplayOf(call, archive);
     private long _bump;
 
     private static Flag<string> BumpRevisionFlag =>
@@ -32,9 +32,13 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
         Flag.Text("--to-snapshot", "", "Write a snapshot in etcd's format to this file, instead of a data directory");
 
     public static CtlCommand Definition { get; } =
-        new("restore", "Restores an archived moment to the data directory of a new cluster, or to a snapshot", "<url>")
+        new(
+            "restore",
+            "Restores an archived moment to the data directory of a new cluster, or to a snapshot",
+            "[<url>]"
+        )
         {
-            Example = "file:///srv/archive --to-revision 1200 --to-snapshot restored.db",
+            Example = "file:///srv/archive --rev 1200 --to-snapshot restored.db",
             Flags = () =>
                 [
                     .. OpenedArchive.Flags,
@@ -92,6 +96,17 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
         call.Errors.Write("restore the other members with these flags, in place of a time or a revision:\n");
         call.Errors.Flush();
         call.Output.Write(same + "\n");
+    }
+
+    /// <summary>
+    /// A member's data never comes from a default history: the members that run meanwhile may be left over from the old
+    /// cluster, or be restored already. Nor does an index, because each history has the same indexes.
+    /// </summary>
+    private static ArchiveReplay ReplayOf(Invocation call, OpenedArchive archive)
+    {
+        if (!call.IsGiven(ToSnapshotFlag) || call.IsGiven(OpenedArchive.ToIndexFlag))
+            archive.DefaultHistory = static () => null;
+        return archive.Replay(archive.Moment());
     }
 
     private static long? GivenBump(ParseResult flags)

@@ -42,10 +42,10 @@ internal sealed class ArchiveRevertCommand(Invocation call, ValueDisplay? displa
         new(
             "revert",
             "Writes the keys of prefixes back to the running cluster, as they were at an archived moment",
-            "<url>"
+            "[<url>]"
         )
         {
-            Example = "file:///srv/archive --prefix /app/ --to-revision 1200 --dry-run",
+            Example = "file:///srv/archive --prefix /app/ --rev 1200 --dry-run",
             Flags = () =>
                 [
                     .. OpenedArchive.Flags,
@@ -77,7 +77,7 @@ internal sealed class ArchiveRevertCommand(Invocation call, ValueDisplay? displa
         if (prefixes.Count == 0)
             throw CtlException.BadArguments("archive revert command needs --prefix; --prefix \"\" means all keys");
         if (!OpenedArchive.MomentFlags.Any(flags.IsGiven))
-            throw CtlException.BadArguments("archive revert command needs --to-time, --to-revision or --to-index");
+            throw CtlException.BadArguments("archive revert command needs --at, --rev or --to-index");
         var excluded = ArchivedKeys.Prefixes(flags, ExcludeFlag);
         if (excluded.Find(left => prefixes.Exists(prefix => prefix.Span.StartsWith(left.Span))) is { } whole)
             throw CtlException.BadArguments(

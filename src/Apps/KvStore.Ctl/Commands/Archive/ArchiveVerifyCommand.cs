@@ -10,7 +10,7 @@ namespace KvStore.Ctl;
 internal static class ArchiveVerifyCommand
 {
     public static CtlCommand Definition { get; } =
-        new("verify", "Reads all objects of an archive, and checks their hashes and that none is missing", "<url>")
+        new("verify", "Reads all objects of an archive, and checks their hashes and that none is missing", "[<url>]")
         {
             Example = "file:///srv/archive",
             Flags = () => OpenedArchive.Flags,

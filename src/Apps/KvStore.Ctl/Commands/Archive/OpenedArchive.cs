@@ -18,36 +18,43 @@ internal sealed class OpenedArchive : IDisposable
     private readonly ArchiveKeys _keys;
     private readonly Dictionary<ulong, ArchiveReader> _readers = [];
     private List<ulong>? _histories;
+    private ulong? _chosen;
     private volatile Func<string> _progress = static () => "listing the archive";
 
-    private OpenedArchive(Invocation call, string url)
+    private OpenedArchive(Invocation call, string url, bool needsKey)
     {
         _call = call;
         Url = Read("invalid archive URL", () => ArchiveUrl.Parse(GoText.ToSecret(url)));
-        _keys =
-            call.Value(KeyFileFlag) is var path && call.IsGiven(KeyFileFlag)
-                ? Read($"invalid --archive-key-file {GoText.Quote(path)}", () =>
-                    ArchiveKeys.Parse(ArchiveKeyFile.Read(GoText.ToUnicode(path), GivenFiles.OpenRead))
-                )
-                : ArchiveKeys.None;
+        if (call.IsGiven(KeyFileFlag))
+            _keys = ReadKeys(KeyFileFlag.Name, call.Value(KeyFileFlag));
+        else if (needsKey && ArchiveVariables.KeyFileOf(call, url) is { } path)
+            _keys = ReadKeys(ArchiveVariables.KeyFile, path);
+        else
+            _keys = ArchiveKeys.None;
+        DefaultHistory = AnnounceRunningHistory;
         _store = new ReadAheadStore(Url.Open(), call.Stopping);
     }
 
     public static Flag<string> KeyFileFlag =>
-        Flag.Text("--archive-key-file", "", "File with the keys of an encrypted archive");
+        Flag.Text(
+            "--archive-key-file",
+            "",
+            $"File with the keys of an encrypted archive ({ArchiveVariables.KeyFile} if none given)"
+        );
     public static Flag<string> HistoryFlag =>
         Flag.Text("--history", "", "ID of the history, if the archive has several; `archive list` shows them");
+    public static Flag<string> AtFlag => Flag.Text("--at", "", $"The moment: {ArchiveCommands.Time}");
+    public static Flag<long> RevFlag => Flag.Unsigned("--rev", "0", "The moment, as a revision");
     public static Flag<long> ToIndexFlag =>
         Flag.Unsigned("--to-index", "0", "The moment, as the index that `archive log` or another restore has shown");
-    private static Flag<long> ToRevisionFlag =>
-        Flag.Unsigned("--to-revision", "0", "The last moment with this revision");
-    private static Flag<string> ToTimeFlag => Flag.Text("--to-time", "", $"The moment: {ArchiveCommands.Time}");
+    private static Flag<long> ToRevisionFlag => Flag.Unsigned("--to-revision", "0", "The same as --rev");
+    private static Flag<string> ToTimeFlag => Flag.Text("--to-time", "", "The same as --at");
 
     /// <summary>The flags of every command that opens an archive.</summary>
     public static Flag[] Flags => [KeyFileFlag, HistoryFlag];
 
     /// <summary>The flags that name the moment of a restore or a revert.</summary>
-    public static Flag[] MomentFlags => [ToTimeFlag, ToRevisionFlag, ToIndexFlag];
+    public static Flag[] MomentFlags => [AtFlag, RevFlag, ToTimeFlag, ToRevisionFlag, ToIndexFlag];
 
     public ArchiveUrl Url { get; }
 
@@ -56,18 +63,19 @@ internal sealed class OpenedArchive : IDisposable
             ? found
             : throw new ArchiveException($"{Url} has no archive");
 
-    /// <summary>The history (timeline) to use without --history, if the archive has it.</summary>
-    public string? DefaultHistory { private get; set; }
+    /// <summary>
+    /// Names the history (timeline) to use if the archive has several and --history is not given, or returns null. By
+    /// default, it asks the running cluster.
+    /// </summary>
+    public Func<string?> DefaultHistory { private get; set; }
 
-    /// <summary>The selected histories (timelines): that of --history, else the default one, else all.</summary>
+    /// <summary>The selected histories (timelines): that of --history, else all.</summary>
     public List<ulong> Wanted
     {
         get
         {
             if (!_call.IsGiven(HistoryFlag))
-                return Histories.FindAll(known => ArchiveNames.Folder(known) == DefaultHistory) is [_] usual
-                    ? usual
-                    : Histories;
+                return Histories;
             var given = _call.Value(HistoryFlag);
             return GoNumbers.TryParseHexUInt64(given, out var history, out _) && Histories.Contains(history)
                 ? [history]
@@ -78,28 +86,28 @@ internal sealed class OpenedArchive : IDisposable
     }
 
     /// <summary>
-    /// The reader of the selected history (timeline). Throws if there are several: the operator must choose.
+    /// The reader of the selected or default history (timeline). Without either, it throws: the operator must choose.
     /// </summary>
-    public ArchiveReader Reader =>
-        Wanted is [var only]
-            ? ReaderOf(only)
-            : throw new ArchiveException(
-                $"{Url} has several histories: {Names(Histories)}; choose one with --history (`kvctl archive list` shows their times)"
-            );
+    public ArchiveReader Reader => ReaderOf(_chosen ??= ChooseHistory());
 
-    /// <summary>Runs a command of the group `archive`, whose first argument is the URL.</summary>
+    /// <summary>
+    /// Runs a command of the group `archive`, which has this many arguments with the URL. A variable may stand in for
+    /// the URL.
+    /// </summary>
     public static Task<T> WithAsync<T>(
         Invocation call,
         int arguments,
         Func<OpenedArchive, T> work,
-        bool showsProgress = true
+        bool showsProgress = true,
+        bool needsKey = true
     )
     {
-        if (call.Arguments.Count != arguments)
-            throw CtlException.BadArguments(
-                $"archive {call.Command.Name} command needs {call.Command.Syntax} as its arguments"
+        var url = ArchiveVariables.UrlOf(call, arguments - 1)
+            ?? throw CtlException.BadArguments(
+                $"archive {call.Command.Name} command needs {call.Command.Syntax} as its arguments; "
+                    + $"without <url>, set {ArchiveVariables.Url}"
             );
-        return WithAsync(call, call.Arguments[0], work, showsProgress);
+        return WithAsync(call, url, work, showsProgress, needsKey);
     }
 
     /// <summary>
@@ -110,10 +118,11 @@ internal sealed class OpenedArchive : IDisposable
         Invocation call,
         string url,
         Func<OpenedArchive, T> work,
-        bool showsProgress
+        bool showsProgress,
+        bool needsKey = true
     )
     {
-        using var archive = new OpenedArchive(call, url);
+        using var archive = new OpenedArchive(call, url, needsKey);
         try
         {
             var working = Task.Factory.StartNew(
@@ -141,24 +150,18 @@ internal sealed class OpenedArchive : IDisposable
         return reader;
     }
 
-    /// <summary>Prepares a replay up to the moment that one of these flags names, or to the latest.</summary>
-    public ArchiveReplay Replay(Flag<string> timeFlag, Flag<long> revisionFlag) =>
-        Replay(MomentOf(timeFlag, revisionFlag));
-
     /// <summary>The moment that one of the <see cref="MomentFlags"/> names, or the latest.</summary>
-    public ArchiveMoment Moment() => MomentOf(ToTimeFlag, ToRevisionFlag);
-
-    private ArchiveMoment MomentOf(Flag<string> timeFlag, Flag<long> revisionFlag)
+    public ArchiveMoment Moment()
     {
-        var given = Array.FindAll<Flag>([timeFlag, revisionFlag, ToIndexFlag], _call.IsGiven);
+        var given = Array.FindAll(MomentFlags, _call.IsGiven);
         if (given.Length > 1)
             throw CtlException.BadArguments(
                 $"{string.Join<Flag>(" and ", given)} cannot be set at the same time, choose one"
             );
-        if (_call.IsGiven(timeFlag))
-            return new ArchiveMoment.AtTime(TimeOf(timeFlag));
-        if (_call.IsGiven(revisionFlag))
-            return new ArchiveMoment.AtRevision(new Revision(_call.Value(revisionFlag)));
+        if (Array.Find([AtFlag, ToTimeFlag], _call.IsGiven) is { } time)
+            return new ArchiveMoment.AtTime(TimeOf(time));
+        if (Array.Find([RevFlag, ToRevisionFlag], _call.IsGiven) is { } revision)
+            return new ArchiveMoment.AtRevision(new Revision(_call.Value(revision)));
         return _call.IsGiven(ToIndexFlag)
             ? new ArchiveMoment.AtIndex(new LogIndex((ulong)_call.Value(ToIndexFlag)))
             : ArchiveMoment.Latest;
@@ -171,7 +174,7 @@ internal sealed class OpenedArchive : IDisposable
     public ArchiveReplay Replay(ArchiveMoment moment)
     {
         var reader = Reader;
-        var replay = ArchiveReplay.To(reader, moment);
+        var replay = ReplaySilently(moment);
         if (replay.IsAfterEnd)
             _call.Errors.Write(
                 WarningLine.Of(
@@ -193,6 +196,23 @@ internal sealed class OpenedArchive : IDisposable
             );
         ShowProgress(reader, replay.ExpectedBytes);
         return replay;
+    }
+
+    /// <summary>Like <see cref="Replay"/>, but without its warnings and its progress.</summary>
+    public ArchiveReplay ReplaySilently(ArchiveMoment moment)
+    {
+        var reader = Reader;
+        try
+        {
+            return ArchiveReplay.To(reader, moment);
+        }
+        catch (ArchiveException missing) when (missing.IsTooEarly && Wanted.Count > 1)
+        {
+            var others = Names(Histories.FindAll(known => known != reader.History));
+            throw new ArchiveException(
+                $"{missing.Message}; that is the cluster's own history, and for a moment before its restore, --history can choose {others}"
+            );
+        }
     }
 
     public DateTime TimeOf(Flag<string> flag)
@@ -238,12 +258,37 @@ internal sealed class OpenedArchive : IDisposable
         _store.Dispose();
     }
 
+    private ulong ChooseHistory()
+    {
+        if (Wanted is [var only])
+            return only;
+        var usual = DefaultHistory();
+        return Histories.FindAll(known => ArchiveNames.Folder(known) == usual) is [var found]
+            ? found
+            : throw new ArchiveException(
+                $"{Url} has several histories: {Names(Histories)}; choose one with --history (`kvctl archive list` shows their times)"
+            );
+    }
+
+    private string? AnnounceRunningHistory()
+    {
+        var running = RunningHistory.Find(_call);
+        if (Histories.Exists(known => ArchiveNames.Folder(known) == running))
+            _call.Errors.Write($"using history {running} of the running cluster\n");
+        return running;
+    }
+
     /// <summary>
     /// A bucket as of an earlier time also lists the folders that were made later, or emptied earlier. False for those.
     /// </summary>
     private bool Existed(ulong history) => Url.AsOf is null || ReaderOf(history).StoredBytes > 0;
 
     private static string Names(List<ulong> histories) => string.Join(", ", histories.Select(ArchiveNames.Folder));
+
+    private static ArchiveKeys ReadKeys(string source, string path) =>
+        Read($"invalid {source} {GoText.Quote(path)}", () =>
+            ArchiveKeys.Parse(ArchiveKeyFile.Read(GoText.ToUnicode(path), GivenFiles.OpenRead))
+        );
 
     private static T Read<T>(string what, Func<T> read)
     {

@@ -21,9 +21,9 @@ internal static class RevertSource
             status.Archive is { History: [_, ..] history } && !call.Value(ArchiveRevertCommand.OtherClusterFlag)
                 ? history
                 : null;
-        archive.DefaultHistory = own;
+        archive.DefaultHistory = () => own;
         var moment = archive.Moment();
-        var replay = ReplayTo(archive, moment, namesOthers: !call.IsGiven(OpenedArchive.HistoryFlag));
+        var replay = archive.ReplaySilently(moment);
         if (own is not null && !Continues(archive, own))
         {
             throw new ArchiveException(
@@ -44,25 +44,6 @@ internal static class RevertSource
         }
 
         return archive.Replay(moment);
-    }
-
-    private static ArchiveReplay ReplayTo(OpenedArchive archive, ArchiveMoment moment, bool namesOthers)
-    {
-        var reader = archive.Reader;
-        try
-        {
-            return ArchiveReplay.To(reader, moment);
-        }
-        catch (ArchiveException missing) when (namesOthers && archive.Histories.Count > 1 && missing.IsTooEarly)
-        {
-            var others = string.Join(
-                ", ",
-                archive.Histories.Where(known => known != reader.History).Select(ArchiveNames.Folder)
-            );
-            throw new ArchiveException(
-                $"{missing.Message}; that is the cluster's own history, and for a moment before its restore, --history can choose {others}"
-            );
-        }
     }
 
     private static bool Continues(OpenedArchive archive, string own)

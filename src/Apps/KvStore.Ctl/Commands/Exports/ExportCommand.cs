@@ -176,7 +176,7 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
 
     private long FromArchive(OpenedArchive archive)
     {
-        var replay = archive.Replay(AtFlag, RevFlag);
+        var replay = archive.Replay(archive.Moment());
         var leases = new Dictionary<long, long>();
         using var keys = new ArchivedKeys(call.Environment.SortSpace, mayStayInMemory: false);
         keys.Read(replay, key => key.StartsWith(prefix.Span), record => NoteLease(record, leases));

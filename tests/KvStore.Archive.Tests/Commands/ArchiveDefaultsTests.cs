@@ -1,0 +1,118 @@
+using System.Text.Json;
+using KvStore.Client;
+using KvStore.Testing;
+
+namespace KvStore.Archive.Tests;
+
+/// <summary>What the archive's commands take from variables and from the running cluster.</summary>
+[Trait("Tier", "e2e")]
+public sealed class ArchiveDefaultsTests : IAsyncDisposable
+{
+    private readonly ArchivingMember _ctl = new();
+
+    public ValueTask DisposeAsync() => _ctl.DisposeAsync();
+
+    [Fact]
+    public async Task Variables_GiveTheUrlAndTheKey_UnlessTheCommandLineDoes()
+    {
+        var encrypted = new ArchivedCluster(1, keys: ArchivedCluster.KeysOf('7'));
+        encrypted.UntilArchived().Put("key", "secret");
+        var clear = new ArchivedCluster(1).UntilArchived();
+        clear.Put("key", "clear");
+        var url = encrypted.UntilArchived().SaveTo(_ctl.Folder.Combine("encrypted"));
+        var otherUrl = clear.UntilArchived().SaveTo(_ctl.Folder.Combine("clear"));
+        var key = _ctl.Folder.Combine("archive.key");
+        await File.WriteAllTextAsync(key, new string('7', 64));
+        (await _ctl.CtlAsync("archive", "list")).Errors.Should().Contain("KVCTL_ARCHIVE_URL");
+        _ctl.Variables["KVCTL_ARCHIVE_URL"] = url;
+        _ctl.Variables["KVCTL_ARCHIVE_KEY_FILE"] = key;
+
+        (await _ctl.SucceedAsync("archive", "get", "key")).Should().Be("key\nsecret\n");
+        (await _ctl.SucceedAsync("archive", "get", url, "key")).Should().Be("key\nsecret\n");
+        (await _ctl.SucceedAsync("export", "--archive", url)).Should().Contain("secret");
+        (await _ctl.SucceedAsync("archive", "get", otherUrl, "key")).Should().Be("key\nclear\n");
+        (await _ctl.CtlAsync("archive", "get", url)).ExitCode.Should().Be(128, "the key is missing");
+        await _ctl.SucceedAsync("archive", "restore", "--to-snapshot", _ctl.Folder.Combine("restored.db"));
+
+        _ctl.Variables["KVCTL_ARCHIVE_KEY_FILE"] = key + ".lost";
+        (await _ctl.CtlAsync("archive", "verify")).Errors.Should().Contain("invalid KVCTL_ARCHIVE_KEY_FILE");
+        await _ctl.SucceedAsync("archive", "verify", "--archive-key-file", key);
+        await _ctl.SucceedAsync("archive", "list");
+    }
+
+    [Fact]
+    public async Task Moment_HasTheSameFlagsInEachCommand_AndItsFormerOnes()
+    {
+        var archive = new ArchivedCluster(1).UntilArchived();
+        var (revision, time, _) = archive.Write(2)[3];
+        var url = archive.UntilArchived().SaveTo(_ctl.Folder.Combine("archive"));
+        var at = ArchiveTimes.Text(time);
+
+        foreach (
+            var moment in new[] { $"--at={at}", $"--to-time={at}", $"--rev={revision}", $"--to-revision={revision}" }
+        )
+        {
+            var file = _ctl.Folder.Combine(moment.Split('=')[0] + ".db");
+            var restored = await _ctl.CtlAsync("archive", "restore", url, moment, "--to-snapshot", file);
+            restored.Errors.Should().Contain($"(revision {revision},", moment);
+        }
+
+        var both = await _ctl.CtlAsync(
+            "archive",
+            "restore",
+            url,
+            "--at=now",
+            "--to-time=now",
+            "--to-snapshot=/dev/null"
+        );
+        both.Errors.Should().Contain("--at and --to-time cannot be set at the same time");
+    }
+
+    [Fact]
+    public async Task SeveralHistories_AreChosenByTheRunningCluster_ButNeverForAMembersData()
+    {
+        var (drill, drillHistory) = await StartWithAKeyAsync("drill");
+        var (server, history) = await StartWithAKeyAsync("production");
+        _ctl.Variables["KVCTL_ARCHIVE_URL"] = _ctl.Url;
+        _ctl.Variables["KVCTL_ENDPOINTS"] = server.Endpoint;
+        string[] toSnapshot = ["archive", "restore", "--to-snapshot", _ctl.Folder.Combine("restored.db")];
+
+        var got = await _ctl.CtlAsync("archive", "get", "key");
+        got.Should().Be(new ProcessResult(0, "key\nproduction\n", $"using history {history} of the running cluster\n"));
+        (await _ctl.SucceedAsync("archive", "get", "key", "--history", drillHistory)).Should().Be("key\ndrill\n");
+        (await _ctl.CtlAsync("archive", "get", "key", "--at=1h ago"))
+            .Errors.Should()
+            .EndWith($"--history can choose {drillHistory}\n");
+        (await _ctl.SucceedAsync("archive", "verify")).Should().ContainAll(history, drillHistory);
+        (await _ctl.SucceedAsync("archive", "list"))
+            .Should()
+            .MatchRegex($"history {history}, .*, current\n")
+            .And.Contain("current", Exactly.Once());
+        var listed = JsonElement.Parse(await _ctl.SucceedAsync("archive", "list", "-w=json")).EnumerateArray();
+        listed.Single(static each => each.GetProperty("current").GetBoolean()).ToString().Should().Contain(history);
+        (await _ctl.CtlAsync([.. toSnapshot, "--to-index=5"])).Errors.Should().Contain("has several histories");
+        (await _ctl.CtlAsync(toSnapshot)).Errors.Should().StartWith($"using history {history} ");
+        var data = _ctl.Folder.Combine("restored");
+        (await _ctl.CtlAsync("archive", "restore", "--data-dir", data))
+            .Errors.Should()
+            .Contain("has several histories");
+        Path.Exists(data).Should().BeFalse();
+
+        var ofBoth = await _ctl.CtlAsync("archive", "get", "key", "--endpoints", $"{server.Endpoint},{drill.Endpoint}");
+        ofBoth.Errors.Should().Contain("has several histories");
+
+        await server.TerminateAsync();
+        (await _ctl.CtlAsync("archive", "get", "key")).Errors.Should().Contain("has several histories");
+        (await _ctl.SucceedAsync("archive", "list")).Should().Contain(history).And.NotContain("current");
+        _ctl.Variables["KVCTL_CACERT"] = _ctl.Folder.Combine("lost.crt");
+        (await _ctl.SucceedAsync("archive", "list")).Should().Contain(history);
+    }
+
+    /// <summary>Starts a cluster that archives `key` with its name as the value.</summary>
+    private async Task<(ServerProcess Server, string History)> StartWithAKeyAsync(string name)
+    {
+        var (server, client) = await _ctl.StartAsync(_ctl.NewMember(name, "--archive-url", _ctl.Url));
+        await client.Kv.PutAsync("key", name);
+        return (server, (await Until.ArchivedAsync(client)).History);
+    }
+}
