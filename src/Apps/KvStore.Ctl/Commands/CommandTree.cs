@@ -25,6 +25,7 @@ internal static class CommandTree
             new(
                 "Health",
                 [
+                    StatusCommand.Definition,
                     DoctorCommand.Definition,
                     TopCommand.Definition,
                     ConsoleCommand.Definition,
