@@ -47,6 +47,21 @@ public sealed class RestoreTests : IDisposable
     }
 
     [Fact]
+    public async Task Check_PrintsTheIdsThatTheRestoreGives()
+    {
+        await _machine.StartAsync();
+        await _machine.ShellAsync("kvctl snapshot save backup.db");
+        var line = await _machine.RunBlockAsync("restore-bump", "BACKUP=backup.db");
+
+        var planned = await _machine.RunBlockAsync("restore-check", line);
+
+        var ids = planned[planned.IndexOf("as member ", StringComparison.Ordinal)..].TrimEnd();
+        await _machine.WhileStoppedAsync(async () =>
+            (await _machine.RunBlockAsync("restore", line)).Should().Contain(ids)
+        );
+    }
+
+    [Fact]
     public async Task Check_OfAnotherValidBackup_Fails()
     {
         await _machine.StartAsync();
