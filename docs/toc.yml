@@ -73,7 +73,7 @@
   - {name: Export and import in detail, href: reference/export.md}
   - {name: Audit lines, href: reference/audit.md}
   - {name: kvctl in scripts, href: reference/command-line.md}
-  - {name: "Doctor, top, console and decoder", href: reference/tools.md}
+  - {name: "Status, doctor, top, console and decoder", href: reference/tools.md}
   - {name: The proxies in detail, href: reference/proxies.md}
   - {name: The .NET client in detail, href: reference/client.md}
   - {name: Kubernetes without Helm, href: reference/manifests.md}

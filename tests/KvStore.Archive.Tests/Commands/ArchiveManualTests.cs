@@ -40,7 +40,11 @@ public sealed partial class ArchiveManualTests : IDisposable
         _variables["KVCTL_ENDPOINTS"] = flags.Endpoint;
         _variables["KVCTL_COMMAND_TIMEOUT"] = "60s";
         _variables["KVCTL_DIAL_TIMEOUT"] = "60s";
-        using var server = Start("start");
+        Directory.CreateDirectory(_folder.Combine("cluster"));
+        await File.WriteAllTextAsync(_folder.Combine("cluster/kvctl.env"), "");
+        await RunAsync("key");
+        await ExpectDropInAsync();
+        using var server = Start("""exec kvstore --archive-url "$ARCHIVE" --archive-key-file archive.key""");
         await Until.TrueAsync("a base", () =>
             Task.FromResult(server.Errors.Contains("wrote a base", StringComparison.Ordinal))
         );
@@ -77,7 +81,7 @@ public sealed partial class ArchiveManualTests : IDisposable
         _variables["MEMBER"] = "m2";
         // The manual has operators copy the flags that the first restore printed into the variable SAME on the other
         // machines. This simulates an operator who forgets that, in a shell without `set -u`.
-        using (var forgetful = ChildProcess.Start("bash", ["-c", _blocks["restore-others"]], _variables, _folder.Path))
+        using (var forgetful = Start($"set +u\n{_blocks["restore-others"]}"))
         {
             await forgetful.WaitForExitAsync(TimeSpan.FromMinutes(2));
             forgetful.ExitCode.Should().NotBe(0, "it would restore the latest state, with the mistake");
@@ -106,15 +110,29 @@ public sealed partial class ArchiveManualTests : IDisposable
         return $"{name}={url}";
     }
 
-    private ChildProcess Start(string block)
+    /// <summary>Runs the block for systemd in the test's folder. The tests on machines run it with systemd.</summary>
+    private async Task ExpectDropInAsync()
     {
-        _blocks.Remove(block, out var commands).Should().BeTrue(block);
-        return ChildProcess.Start("bash", ["-euo", "pipefail", "-c", commands!], _variables, _folder.Path);
+        var block = _blocks["drop-in"].Replace("/etc/systemd/system/", "", StringComparison.Ordinal);
+        _blocks["drop-in"] = $"FOLDER=/mnt/archive; systemctl() {{ echo $1; }}\n{block}";
+        (await RunAsync("drop-in")).Should().Be("daemon-reload\n");
+        (await File.ReadAllTextAsync(_folder.Combine("kvstore.service.d/archive.conf")))
+            .Should()
+            .Be("[Unit]\nRequiresMountsFor=/mnt/archive\n[Service]\nReadWritePaths=/mnt/archive\n");
     }
+
+    private ChildProcess Start(string commands) =>
+        ChildProcess.Start(
+            "bash",
+            ["-euo", "pipefail", "-c", $". cluster/kvctl.env\n{commands}"],
+            _variables,
+            _folder.Path
+        );
 
     private async Task<string> RunAsync(string block)
     {
-        using var shell = Start(block);
+        _blocks.Remove(block, out var commands).Should().BeTrue(block);
+        using var shell = Start(commands!);
         await shell.WaitForExitAsync(TimeSpan.FromMinutes(2));
         shell.ExitCode.Should().Be(0, shell.Errors);
         return shell.Output;

@@ -36,7 +36,7 @@ public sealed class Ipv6ClusterTests : IDisposable
         var members = await Task.WhenAll(_three.Select(InstallAndStartAsync));
         await Task.WhenAll(members.Select(static member => member.UntilReadyAsync()));
         var table = await _room.ShellAsync(Admin, OperationsGuide.Block("first-status"));
-        table.Split('\n').Count(static row => row.Contains(":2379", StringComparison.Ordinal)).Should().Be(3, table);
+        table.Should().Contain("3 of 3 healthy");
         await _room.ShellAsync(
             Admin,
             $"kvctl put before 1; curl -sSfg --noproxy '*' http://{(address.Contains(':', StringComparison.Ordinal) ? $"[{AddressOf(1).Replace("%", "%25", StringComparison.Ordinal)}]" : AddressOf(1))}:2381/readyz"

@@ -13,7 +13,7 @@ public sealed class OneMachineTests : IDisposable
     public async Task Health_Space_Downgrade_AsWritten()
     {
         await _machine.StartAsync("--quota-backend-bytes", "2500000");
-        await _machine.RunBlockAsync("health");
+        (await _machine.RunBlockAsync("health")).Should().MatchRegex(@"\nmember1 +leader +healthy ");
         (await _machine.RunBlockAsync("probes", "ADDRESS=127.0.0.1")).Should().Contain("[+]linearizable_read ok");
         (await _machine.RunBlockAsync("slow-disk", "ADDRESS=127.0.0.1"))
             .Should()

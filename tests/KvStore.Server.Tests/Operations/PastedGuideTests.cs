@@ -34,14 +34,7 @@ public sealed class PastedGuideTests : IDisposable
         """;
 
     /// <summary>The blocks that need no test, because they only read, set variables, or write one file.</summary>
-    private static readonly string[] _notPasted =
-    [
-        "health",
-        "slow-disk",
-        "peer-name-check",
-        "move-settings",
-        "backup-timer",
-    ];
+    private static readonly string[] _notPasted = ["slow-disk", "peer-name-check", "move-settings", "backup-timer"];
 
     private readonly TestFolder _folder = new();
 

@@ -36,9 +36,8 @@ public sealed class ArchiveTests(Releases releases)
         await writers.StopAsync();
         await writers.ExpectAllOnEveryMemberAsync();
 
-        await room.UntilAsync(
-            $"kvctl archive get {Url} $(tail -1 acknowledged) --archive-key-file /post/archive.key --at now | grep load/"
-        );
+        // kvctl.env has the URL and the key file of settings.env.
+        await room.UntilAsync("kvctl archive get $(tail -1 acknowledged) --at now | grep load/");
         foreach (var number in _members)
             await room.ShellAsync("systemctl stop kvstore; rm -r /var/lib/kvstore/data", number);
         var same = (await room.ShellAsync($"{Restore()} 2>&1 | grep -o -- '--history .*'", on: 1)).Trim();
@@ -58,13 +57,10 @@ public sealed class ArchiveTests(Releases releases)
             mkdir cluster; printf '%s\n' ETCD_ARCHIVE_URL={Url} ETCD_ARCHIVE_KEY_FILE=/post/archive.key > cluster/settings.env
             """
         );
+        var page = await File.ReadAllTextAsync(Path.Combine(Checkout.Root, "docs/operate/archive.md"));
+        var dropIn = page.Split("```sh drop-in\n")[1].Split("```")[0];
         foreach (var number in _members)
-        {
-            await room.ShellAsync(
-                "d=/etc/systemd/system/kvstore.service.d; mkdir -p $d; printf '[Service]\\nReadWritePaths=/post/archive\\n' > $d/archive.conf",
-                number
-            );
-        }
+            await room.ShellAsync($"FOLDER=/post/archive\n{dropIn}", number);
 
         await room.RunBlockAsync("create");
         await room.StartMembersAsync(_members);

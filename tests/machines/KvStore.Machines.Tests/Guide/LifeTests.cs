@@ -83,7 +83,8 @@ public sealed class LifeTests(Releases releases)
         );
         await room.KillBlockAsync("first-start", on: 2, count: 2);
         await room.StartMembersAsync(2);
-        (await room.RunBlockAsync("first-status")).Should().Contain("https://10.0.0.", Exactly.Thrice());
+        await room.UntilAsync("kvctl status");
+        (await room.RunBlockAsync("first-status")).Should().ContainAll("\nmember2 ", " leader ", "3 of 3 healthy");
         (
             await room.ShellAsync(
                 "systemctl is-enabled kvstore; stat -c '%U:%G %a' /etc/kvstore/certs/member2.key /var/lib/kvstore/data",
