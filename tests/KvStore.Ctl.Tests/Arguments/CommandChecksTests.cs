@@ -86,6 +86,8 @@ public sealed class CommandChecksTests
     [InlineData("lease revoke 7", 4)]
     [InlineData("limit remove a", 4)]
     [InlineData("member replace a", 4)]
+    [InlineData("member trust a", 128)]
+    [InlineData("archive restore", 128)]
     public async Task UnknownFormat_InAVariable_StopsNoCommandThatIgnoresFormats(string line, int code)
     {
         var run = new CtlRun { Variables = { ["ETCDCTL_WRITE_OUT"] = "extended" } };

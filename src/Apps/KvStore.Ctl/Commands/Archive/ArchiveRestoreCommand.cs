@@ -51,7 +51,7 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
                     ToSnapshotFlag,
                 ],
             NeedsCluster = false,
-            Formats = Formats.All,
+            Formats = Formats.Ignored,
             Needs = Needs.Store,
             Run = RunAsync,
         };

@@ -15,7 +15,7 @@ internal static class MemberTrustCommand
         {
             Example = "--data-dir /var/lib/kvstore",
             Flags = () => [MemberMachineCommands.Directory, DataDirectory.Flag, DataDirectory.WalFlag, Outcome.DryRun],
-            Formats = Formats.All,
+            Formats = Formats.Ignored,
             NeedsCluster = false,
             Needs = Needs.Linux,
             Run = Outcome.Of(Run),
