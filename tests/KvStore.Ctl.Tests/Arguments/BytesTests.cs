@@ -45,6 +45,15 @@ public sealed class BytesTests(OneMember member)
     }
 
     [Fact]
+    public async Task Export_ToAMistypedDevice_NamesItInTheBytesThatWereTyped()
+    {
+        var device = GoText.Of("/dev/caf\u00e9");
+        var run = new CtlRun();
+        (await run.RunAsync("export", "--endpoints=", "--output", device)).Should().Be(128);
+        run.Errors.Should().Be($"Error: --output needs the name of a regular file; {device} is no device\n");
+    }
+
+    [Fact]
     public async Task Key_ThatIsNoUtf8_IsItself()
     {
         var run = new CtlRun();

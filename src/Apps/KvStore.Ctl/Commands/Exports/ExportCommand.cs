@@ -61,7 +61,7 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
         var target = FileNames.FollowLinks(path);
         // A mistyped device would become a regular file, which is gone after a reboot.
         if (Path.GetDirectoryName(Path.GetFullPath(target)) == "/dev")
-            throw CtlException.BadArguments($"--output needs the name of a regular file; {path} is no device");
+            throw CtlException.BadArguments($"--output needs the name of a regular file; {GoText.Of(path)} is no device");
         if (Path.GetDirectoryName(target) is { } folder && !Directory.Exists(folder))
             throw new DirectoryNotFoundException($"the folder of --output does not exist: {folder}");
         var snapshot = GoText.ToFilePath(call.Value(SnapshotRange.FileFlag));
