@@ -14,11 +14,14 @@ internal sealed class CtlException : Exception
 
     public ExitCode Code { get; }
 
-    /// <summary>Advice printed between the two error lines of a usage error in cobra's format.</summary>
+    /// <summary>A line of advice after the error. A script that calls one of etcd's commands does not get it.</summary>
     public string? Hint { get; init; }
 
-    /// <summary>The command whose usage is shown before the error, or null.</summary>
-    public System.CommandLine.Command? UsageOf { get; init; }
+    /// <summary>The command that was called wrongly, or null. The error comes with its help, or points to it.</summary>
+    public Command? UsageOf { get; init; }
+
+    /// <summary>What cobra prints in place of the help of <see cref="UsageOf"/>, or null.</summary>
+    public string? ShortUsage { get; init; }
 
     public static CtlException BadArguments(string text) => new(ExitCode.BadArguments, text);
 }

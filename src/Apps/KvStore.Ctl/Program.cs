@@ -203,24 +203,30 @@ internal static class Program
     }
 
     /// <summary>
-    /// Prints the error that ended the command. As in etcdctl, a usage error is printed twice: before and after the
-    /// usage text or hint.
+    /// Prints the error that ended the command. kvctl's own commands, and all commands on a terminal, add a hint. In a
+    /// script, etcd's commands print a usage error as etcdctl does: before and after the usage.
     /// </summary>
     private static void Report(CtlException ended, CtlEnvironment environment)
     {
         var errors = environment.Errors;
-        if (ended.UsageOf is { } command)
-        {
-            errors.Write($"Error: {ended.Message}\n\n");
-            WriteUsage(command, environment);
-        }
-        else if (ended.Hint is { } hint)
-        {
-            errors.Write($"Error: {ended.Message}\n{hint}\n");
-        }
-
+        var isWatched = environment.HasTerminal && ProgramName.Current == ProgramName.Own;
+        var givesHints = isWatched || ended.UsageOf is TreeCommand { IsOwn: true };
         if (ended.Message.Length > 0)
             errors.Write($"Error: {ended.Message}\n");
+        if (givesHints && ended.Hint is { } hint)
+            errors.Write($"{hint}\n");
+        if (ended.UsageOf is not { } command)
+            return;
+        if (givesHints)
+        {
+            errors.Write($"Run '{Usage.PathOf(command)} --help' for usage.\n");
+            return;
+        }
+
+        errors.Write($"{ended.ShortUsage}\n");
+        if (ended.ShortUsage is null)
+            WriteUsage(command, environment);
+        errors.Write($"Error: {ended.Message}\n");
     }
 
     private static void WriteUsage(Command command, CtlEnvironment environment)

@@ -91,6 +91,16 @@ public sealed partial class HelpTests
         }
     }
 
+    /// <summary>An example marks a command as kvctl's own, which changes the form of its errors.</summary>
+    [Fact]
+    public async Task Command_OfEtcdctl_IsNotOwn()
+    {
+        var theirs = CommandsIn((await ChildProcess.RunAsync(Checkout.Etcdctl, ["help"])).Output);
+        var commands = theirs.Select(static path => CommandLine.Parse(CommandTree.Root, path.Split(' ')).CommandResult.Command);
+
+        commands.Cast<TreeCommand>().Where(static command => command.IsOwn).Select(Usage.PathOf).Should().BeEmpty();
+    }
+
     [Fact]
     public async Task VersionFlag_PrintsTheVersion_OnlyInPlaceOfACommand()
     {

@@ -1,4 +1,3 @@
-using System.CommandLine.Invocation;
 using System.CommandLine.Parsing;
 
 namespace KvStore.Ctl;
@@ -31,20 +30,18 @@ internal static class CommandLine
         var rest = words.ToList();
         var path = TakeCommand(root, rest, out refusal);
         var written = path.ConvertAll(static command => command.Name);
-        var complaint = "";
+        CtlException? mistake = null;
         try
         {
             PflagWords.Write(rest, FlagsOf(root, path[^1]), takesWords: path[^1] is CtlCommand, written);
         }
-        catch (FormatException refused)
-        {
-            complaint = refused.Message;
+        catch (CtlException refused) { mistake = refused;
         }
 
         var line = root.Parse(written, _literalParsing);
-        complaint = FirstWrongValue(line) ?? complaint;
-        if (complaint.Length > 0)
-            refusal ??= new CtlException(ExitCode.Error, complaint) { UsageOf = path[^1] };
+        mistake = FirstWrongValue(line) ?? mistake;
+        if (mistake is not null)
+            refusal ??= new CtlException(mistake.Code, mistake.Message) { Hint = mistake.Hint, UsageOf = path[^1] };
         return line;
     }
 
@@ -72,6 +69,9 @@ internal static class CommandLine
         if (found is null && word.Length > 0)
         {
             var matches = shortened.Where(child => child.Name.StartsWith(word, StringComparison.Ordinal)).ToList();
+            // kvctl's own commands do not take away etcdctl's short forms: `member re` means `member remove`.
+            if (matches.Count > 1)
+                matches.RemoveAll(static child => child is TreeCommand { IsOwn: true });
             if (matches is [var only])
                 found = only;
         }
@@ -102,12 +102,16 @@ internal static class CommandLine
             }
             else
             {
-                if (path.Count == 1)
-                    refusal = Unknown(root, words[at]);
+                if (path[^1] is not CtlCommand)
+refusal = Mistakes.UnknownCommand(path[^1], words[at]);
                 break;
             }
         }
 
+        // The words after `--` are no commands, so `kvctl cert -- renew` would do nothing.
+        var dashes = words.IndexOf("--");
+        if (path[^1] is CommandGroup { IsOwn: true } && dashes >= 0 && dashes + 1 < words.Count)
+            refusal ??= Mistakes.UnknownCommand(path[^1], "--");
         return path;
     }
 
@@ -131,41 +135,10 @@ internal static class CommandLine
     /// The error for the first invalid value on the command line, as in pflag. System.CommandLine lists errors in the
     /// order of declaration.
     /// </summary>
-    private static string? FirstWrongValue(ParseResult line) =>
-        line
-            .Errors.Where(static error => error.SymbolResult is OptionResult { Tokens.Count: > 0 })
-            .MinBy(error =>
-                line.Tokens.TakeWhile(token => token != ((OptionResult)error.SymbolResult!).IdentifierToken).Count()
-            )
-            ?.Message;
-
-    private static CtlException Unknown(Command root, string word) =>
-        new(ExitCode.Error, $"unknown command {GoText.Quote(word)} for {GoText.Quote(root.Name)}")
-        {
-            Hint = $"{Near(root, word)}Run '{root.Name} --help' for usage.",
-        };
-
-    /// <summary>
-    /// Suggests commands with similar names. Only when run as `kvctl`, because etcdctl has other rules for that.
-    /// </summary>
-    private static string Near(Command root, string word)
+    private static CtlException? FirstWrongValue(ParseResult line)
     {
-        if (root.Name != ProgramName.Own)
-            return "";
-        var line = root.Parse([root.Name, word], _literalParsing);
-        var action = (ParseErrorAction)line.Action!;
-        action.ShowHelp = false;
-        // Without this, System.CommandLine writes in red, and .NET permanently changes the terminal's settings.
-        Environment.SetEnvironmentVariable("NO_COLOR", "1");
-        using var said = new StringWriter { NewLine = "\n" };
-        line.Invoke(new InvocationConfiguration { Output = said, Error = TextWriter.Null });
-        // System.CommandLine suggests names with up to three wrong letters, so any short word gets suggestions. Keep
-        // only those with the same first letter.
-        var names = said.ToString()
-            .Split('\n', StringSplitOptions.RemoveEmptyEntries)
-            .Skip(1)
-            .Where(name => name[0] == word[0] && name[0] != '-')
-            .ToList();
-        return names.Count == 0 ? "" : $"\nDid you mean this?\n\t{string.Join("\n\t", names)}\n\n";
+        var first = line.Errors.Where(static error => error.SymbolResult is OptionResult { Tokens.Count: > 0 })
+            .MinBy(error => line.Tokens.TakeWhile(token => token != ((OptionResult)error.SymbolResult!).IdentifierToken).Count());
+        return first?.SymbolResult is OptionResult wrong ? Mistakes.WrongValue(first.Message, wrong.Option) : null;
     }
 }

@@ -21,8 +21,14 @@ internal sealed class CtlCommand(string name, string summary, string syntax = ""
     /// <summary>The arguments, as the usage line shows them.</summary>
     public string Syntax => syntax;
 
-    /// <summary>The words after the command's name in the help's example. Each command that etcdctl lacks has one.</summary>
+    /// <summary>
+    /// The words after the command's name in the help's example. Exactly the commands that etcdctl lacks have one.
+    /// </summary>
     public string? Example { get; init; }
+
+    public bool IsOfEtcdutl { private get; init; }
+
+    public override bool IsOwn => Example is not null && !IsOfEtcdutl;
 
     /// <summary>Creates the flags when they are needed, because each run uses only one command.</summary>
     public Func<IEnumerable<Flag>> Flags { private get; init; } = static () => [];
@@ -93,7 +99,7 @@ internal enum Effect
     /// <summary>The command may change a cluster, or a member's files.</summary>
     ChangesData,
 
-    /// <summary>The command changes no data, but its settings are checked as strictly: it is a backup or a load.</summary>
+    /// <summary>A backup or a load: the command changes no data, but its variables are checked as strictly.</summary>
     ReadsMuch,
     Reads,
 }

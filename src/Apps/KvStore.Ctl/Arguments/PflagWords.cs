@@ -16,7 +16,7 @@ internal static class PflagWords
     /// Appends the words after the command's name to `written`, rewritten, up to the first invalid one. `takesWords` is
     /// false for a group of commands: it only shows its help, and arguments could be read as commands.
     /// </summary>
-    /// <exception cref="FormatException">A word is invalid. The text is pflag's.</exception>
+    /// <exception cref="CtlException">A word is invalid. The text is pflag's.</exception>
     public static void Write(
         IEnumerable<string> words,
         IReadOnlyList<Option> flags,
@@ -53,8 +53,8 @@ internal static class PflagWords
         var equals = word.IndexOf('=', StringComparison.Ordinal);
         var name = equals < 0 ? word : word[..equals];
         if (name is "--" or ['-', '-', '-', ..])
-            throw new FormatException($"bad flag syntax: {word}");
-        var flag = Find(flags, name) ?? throw new FormatException($"unknown flag: {name}");
+            throw new CtlException(ExitCode.Error, $"bad flag syntax: {word}");
+        var flag = Find(flags, name) ?? throw Mistakes.UnknownFlag(name, flags);
         if (equals >= 0)
             Write(flag, word[(equals + 1)..], written);
         else
@@ -69,7 +69,7 @@ internal static class PflagWords
         for (var at = 1; at < word.Length; at++)
         {
             var flag = Find(flags, $"-{word[at]}")
-                ?? throw new FormatException($"unknown shorthand flag: '{word[at]}' in {word}");
+                ?? throw new CtlException(ExitCode.Error, $"unknown shorthand flag: '{word[at]}' in {word}");
             var behind = word[(at + 1)..];
             if (behind.Length == 0 || (flag is Option<bool> && behind[0] != '='))
             {
@@ -96,7 +96,7 @@ internal static class PflagWords
         else
         {
             written.Add(flag.Name);
-            throw new FormatException($"flag needs an argument: {shown}");
+            throw Mistakes.WrongValue($"flag needs an argument: {shown}", flag);
         }
     }
 
@@ -105,7 +105,7 @@ internal static class PflagWords
         if (flag is Option<bool>)
             value = Flag.TryBoolean(value, out var isTrue, out var reason)
                 ? (isTrue ? "true" : "false")
-                : throw new FormatException(Flag.Refusal(value, flag, reason));
+                : throw Mistakes.WrongValue(Flag.Refusal(value, flag, reason), flag);
         // System.CommandLine does not accept an empty value after an equals sign.
         written.AddRange(value.Length > 0 ? [$"{flag.Name}={value}"] : [flag.Name, ""]);
     }

@@ -22,7 +22,7 @@ internal static class HashKvCommand
             NeedsCluster = false,
             Effect = Effect.Reads,
             Needs = Needs.Store,
-            Run = RunAsync,
+            IsOfEtcdutl = true, Run = RunAsync,
         };
 
     private static async Task RunAsync(Invocation call)

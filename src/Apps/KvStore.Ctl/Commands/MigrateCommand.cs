@@ -34,7 +34,7 @@ internal static class MigrateCommand
             NeedsCluster = false,
             Formats = Formats.Ignored,
             Needs = Needs.Store,
-            Run = RunAsync,
+            IsOfEtcdutl = true, Run = RunAsync,
         };
 
     private static async Task RunAsync(Invocation call)

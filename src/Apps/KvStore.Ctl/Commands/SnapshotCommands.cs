@@ -35,7 +35,7 @@ internal static class SnapshotCommands
                 Flags = () => [VerifyFlag],
                 NeedsCluster = false,
                 Effect = Effect.Reads,
-                Run = StatusAsync,
+                IsOfEtcdutl = true, Run = StatusAsync,
             },
         };
 

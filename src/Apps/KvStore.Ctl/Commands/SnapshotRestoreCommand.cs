@@ -50,7 +50,7 @@ internal static class SnapshotRestoreCommand
             NeedsCluster = false,
             Formats = Formats.Ignored,
             Needs = Needs.Store,
-            Run = RunAsync,
+            IsOfEtcdutl = true, Run = RunAsync,
         };
 
     public static CtlCommand Bump { get; } =

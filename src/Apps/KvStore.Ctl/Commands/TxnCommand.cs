@@ -64,7 +64,7 @@ internal static class TxnCommand
         {
             // As in etcdctl, a last line without a line feed is ignored.
             if (!GoLines.TryRead(call.Input, call.InputLimit.BytesMax, out var line))
-                throw new CtlException(ExitCode.InvalidInput, "EOF");
+                throw new CtlException(ExitCode.InvalidInput, "EOF") { Hint = "End the comparisons, the requests for success and those for failure with an empty line each." };
             if (GoText.Trim(line) is not { Length: > 0 } text)
                 return;
             call.InputLimit.CheckSize(bytes);
@@ -76,8 +76,7 @@ internal static class TxnCommand
     private static RequestOp Operation(Command operations, string line, Invocation call)
     {
         var words = GoWords.Split(line);
-        if (words.Count < 2)
-            throw new CtlException(ExitCode.InvalidInput, $"invalid txn compare request: {line}");
+        if (words.Count < 2) throw InvalidOperation( $"invalid txn compare request: {line}");
         ParseResult parsed;
         try
         {
@@ -85,13 +84,13 @@ internal static class TxnCommand
         }
         catch (CtlException)
         {
-            throw new CtlException(ExitCode.InvalidInput, $"invalid txn request: {line}");
+            throw InvalidOperation($"invalid txn request: {line}");
         }
 
         if (parsed.CommandResult.Command == GetCommand.Definition && GetCommand.OwnFlags.Any(parsed.IsGiven))
-            throw new CtlException(ExitCode.InvalidInput, $"invalid txn request: {line}");
+            throw InvalidOperation($"invalid txn request: {line}");
         if (parsed.CommandResult.Command == DelCommand.Definition && parsed.IsGiven(DelCommand.BatchSizeFlag))
-            throw new CtlException(ExitCode.InvalidInput, $"invalid txn request: {line}");
+            throw InvalidOperation($"invalid txn request: {line}");
         var arguments = parsed.GetRequiredValue(CtlCommand.Words);
         if (parsed.CommandResult.Command == PutCommand.Definition)
             return new RequestOp { RequestPut = PutCommand.Request(arguments, parsed, static () => ByteString.Empty) };
@@ -99,6 +98,9 @@ internal static class TxnCommand
             ? new RequestOp { RequestRange = GetCommand.Request(arguments, parsed) }
             : new RequestOp { RequestDeleteRange = DelCommand.Request(call, arguments, parsed) };
     }
+
+    private static CtlException InvalidOperation(string text) =>
+        new(ExitCode.InvalidInput, text) { Hint = "A request is a put, get or del, such as: put key value" };
 }
 
 /// <summary>Parses a txn comparison of the form `target("key") op "value"`.</summary>
@@ -122,7 +124,7 @@ internal static class TxnCompare
             ">" => Compare.Types.CompareResult.Greater,
             "<" => Compare.Types.CompareResult.Less,
             // An unknown operator, on which etcdctl crashes.
-            _ => throw new CtlException(ExitCode.InvalidInput, $"invalid txn compare request: {line}"),
+            _ => throw Invalid(line),
         };
         return compare;
     }
@@ -174,8 +176,10 @@ internal static class TxnCompare
     private static long Number(string value, string line) =>
         GoNumbers.TryParseInt64(value, 10, out var number, out _) ? number : throw Invalid(line);
 
-    private static CtlException Invalid(string line) =>
-        new(ExitCode.InvalidInput, $"invalid txn compare request: {line}");
+    private static CtlException Invalid(string line) => Refusal($"invalid txn compare request: {line}");
 
-    private static CtlException Malformed(string what) => new(ExitCode.InvalidInput, $"malformed comparison: {what}");
+    private static CtlException Malformed(string what) => Refusal($"malformed comparison: {what}");
+
+    private static CtlException Refusal(string text) =>
+        new(ExitCode.InvalidInput, text) { Hint = "Comparisons come first, such as value(\"key\") = \"text\"; an empty line ends them." };
 }
