@@ -16,27 +16,70 @@ internal static class Completer
     public const string BareWord = "__completeNoDesc";
 
     /// <summary>
-    /// Returns the completions of the last word (which may be empty), one per line, with a tab before the description.
-    /// If there are none, the shell completes file names. `words` excludes the program's name.
+    /// The exit code that tells the shell to offer no files. Scripts saved from older releases ignore the exit code,
+    /// but would offer an additional line of output.
     /// </summary>
-    public static IEnumerable<string> Of(Command root, IReadOnlyList<string> words)
+    private const ExitCode NoFiles = ExitCode.BadFeature;
+
+    /// <summary>
+    /// Prints the completions of the last word (which may be empty), one per line, with a tab before the description.
+    /// If there are none, the shell completes file names. `words` begins with the hidden command.
+    /// </summary>
+    public static async Task<ExitCode> RunAsync(List<string> words, CtlEnvironment environment)
     {
-        var whole = Rejoined(words);
-        var begun = whole.Count > 0 ? whole[^1] : "";
-        var line = CommandLine.Read(root, [.. whole.SkipLast(1)], out _);
+        var whole = Rejoined(words[1..]);
+        var (candidates, allowsFiles) = await CompleteAsync([.. whole.SkipLast(1)], whole.LastOrDefault(""), environment);
+        foreach (var candidate in candidates)
+            environment.Output.Write((words[0] == Word ? candidate : candidate.Split('\t')[0]) + "\n");
+        return allowsFiles ? ExitCode.Success : NoFiles;
+    }
+
+    private static async Task<Completions> CompleteAsync(List<string> before, string begun, CtlEnvironment environment)
+    {
+        var line = CommandLine.Read(CommandTree.Root, before, out _);
         if (line.Tokens.Any(static token => token.Type == TokenType.DoubleDash))
-            return [];
+            return new([], AllowsFiles: true);
         var command = line.CommandResult.Command;
-        var flags = CommandLine.FlagsOf(root, command);
         // The last complete word is a flag that needs a value.
         if (line.Tokens is [.., { Type: TokenType.Option, Value: var waiting }])
-            return ValuesOf(PflagWords.Find(flags, waiting), begun);
-        var equals = begun.IndexOf('=', StringComparison.Ordinal) + 1;
+            return await ValuesAsync(waiting, kept: "", before[..^1]);
+        var equals = begun.IndexOf('=', StringComparison.Ordinal);
         if (begun.StartsWith('-') && equals > 0)
-            return ValuesOf(PflagWords.Find(flags, begun[..(equals - 1)]), begun[equals..])
-                .Select(value => begun[..equals] + value);
-        // System.CommandLine returns commands, flags and one-letter flags in one list.
-        return command
+            return await ValuesAsync(begun[..equals], kept: begun[..(equals + 1)], before);
+        if (!begun.StartsWith('-') && NamesOfNextArgument(line) is { } names)
+            return Matching(await Candidates.FindAsync(names, before, environment), kept: "", begun);
+        return new(CommandsAndFlags(command, begun), AllowsFiles: true);
+
+        async Task<Completions> ValuesAsync(string name, string kept, List<string> others)
+        {
+            var option = PflagWords.Find(CommandLine.FlagsOf(CommandTree.Root, command), name);
+            var declared = (command as CtlCommand)?.Flags() ?? [];
+            var flag = declared.Concat(GlobalFlags.All).FirstOrDefault(each => each.Name == option?.Name);
+            if (flag?.Completes is { } names)
+                return Matching(await Candidates.FindAsync(names, others, environment), kept, begun);
+            // In a list, only the value after the last comma is completed.
+            if (flag is Flag<string[]> && begun.Contains(',', StringComparison.Ordinal))
+                kept = begun[..(begun.LastIndexOf(',') + 1)];
+            return flag?.Values is [_, ..] values ? Matching(values, kept, begun) : new([], AllowsFiles: true);
+        }
+    }
+
+    private static Names? NamesOfNextArgument(ParseResult line)
+    {
+        if (line.CommandResult.Command is not CtlCommand { Completes: [.., var last] all })
+            return null;
+        var given = line.GetResult(CtlCommand.Words)?.Tokens.Count ?? 0;
+        if (given < all.Length)
+            return all[given];
+        return last == Names.CertificateHolders ? last : null;
+    }
+
+    private static Completions Matching(IEnumerable<string> values, string kept, string begun) =>
+        new(values.Select(value => kept + value).Where(word => word.StartsWith(begun, StringComparison.Ordinal)), AllowsFiles: false);
+
+    /// <summary>System.CommandLine returns commands, flags and one-letter flags in one list.</summary>
+    private static IEnumerable<string> CommandsAndFlags(Command command, string begun) =>
+command
             .GetCompletions(CompletionContext.Empty)
             .Where(item =>
                 item.Label.StartsWith(begun, StringComparison.Ordinal)
@@ -44,13 +87,12 @@ internal static class Completer
                 && item.Label.Length != 2
             )
             .Select(static item => $"{item.Label}\t{item.Detail}");
-    }
 
     /// <summary>
     /// Removes "=" words: "--order", "=", "A" becomes "--order", "A". Bash scripts saved from older releases split
     /// words at the equals sign.
     /// </summary>
-    private static List<string> Rejoined(IReadOnlyList<string> words)
+    private static List<string> Rejoined(List<string> words)
     {
         var whole = words.Where((word, at) => word != "=" || at == 0).ToList();
         if (words.Count > 1 && words[^1] == "=")
@@ -58,11 +100,5 @@ internal static class Completer
         return whole;
     }
 
-    private static IEnumerable<string> ValuesOf(Option? flag, string begun) =>
-        flag is null or Option<bool>
-            ? []
-            : flag
-                .CompletionSources.SelectMany(static source => source(CompletionContext.Empty))
-                .Select(static item => item.Label)
-                .Where(value => value.StartsWith(begun, StringComparison.Ordinal));
+    private sealed record Completions(IEnumerable<string> Candidates, bool AllowsFiles);
 }

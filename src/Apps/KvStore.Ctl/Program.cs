@@ -92,11 +92,7 @@ internal static class Program
         try
         {
             if (words is [Completer.Word or Completer.BareWord, ..])
-            {
-                foreach (var candidate in Completer.Of(CommandTree.Root, [.. words.Skip(1)]))
-                    output.Write((words[0] == Completer.Word ? candidate : candidate.Split('\t')[0]) + "\n");
-                return ExitCode.Success;
-            }
+            return await Completer.RunAsync(words, environment);
 
             if (AsksForVersion(words))
                 words = [VersionCommand.Definition.Name];

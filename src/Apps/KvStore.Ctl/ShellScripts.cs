@@ -10,7 +10,7 @@ internal static class ShellScripts
     public const string Bash = """
         # bash completion for kvctl
         _kvctl() {
-            local line word rest=${COMP_LINE-} IFS=$'\n' program=${COMP_WORDS[0]/#\~/~}
+            local line lines word rest=${COMP_LINE-} IFS=$'\n' program=${COMP_WORDS[0]/#\~/~}
             local -a words=()
             type -P -- "$program" >/dev/null || program=kvctl
             # bash splits words at characters such as : and =. Join the parts that have no space between them.
@@ -23,7 +23,9 @@ internal static class ShellScripts
                 rest=${rest#*"$word"}
             done
             COMPREPLY=()
-            for line in $(command "$program" __complete "${words[@]:1}" 2>/dev/null); do
+            # The program fails if the word cannot be a file.
+            lines=$(command "$program" __complete "${words[@]:1}" 2>/dev/null) || compopt +o default 2>/dev/null || true
+            for line in $lines; do
                 line=${line%%$'\t'*}
                 # In --flag=value, bash replaces only the value.
                 [[ $word == "${words[${#words[@]}-1]}" ]] || line=${line#*=}
@@ -38,16 +40,18 @@ internal static class ShellScripts
         #compdef kvctl
         # zsh completion for kvctl
         _kvctl() {
-            local line program=${words[1]/#\~/$HOME}
+            local line lines files=1 program=${words[1]/#\~/$HOME}
             local -a candidates
             whence -p -- "$program" >/dev/null || program=kvctl
-            for line in "${(@f)$(command "$program" __complete "${(@)words[2,CURRENT]}" 2>/dev/null)}"; do
+            # The program fails if the word cannot be a file.
+            lines=$(command "$program" __complete "${(@)words[2,CURRENT]}" 2>/dev/null) || files=0
+            for line in "${(@f)lines}"; do
                 [[ -n "$line" ]] || continue
                 candidates+=("${${line%%$'\t'*}//:/\\:}:${line#*$'\t'}")
             done
             if (( ${#candidates} )); then
                 _describe kvctl candidates
-            else
+            elif (( files )); then
                 _files
             fi
         }
@@ -70,6 +74,8 @@ internal static class ShellScripts
             command $program __complete $words "$current" 2>/dev/null
         end
         complete -c kvctl -a '(__kvctl_complete)'
+        # The program fails if the word cannot be a file.
+        complete -c kvctl -f -n 'not __kvctl_complete >/dev/null'
 
         """;
 

@@ -17,16 +17,16 @@ public sealed class CompletionTests
     [InlineData("s|m|l|xl", "check", "perf", "--load", "=")]
     [InlineData("list", "--endpoints", "127.0.0.1:1", "mem", "li")]
     [InlineData("", "watch", "k", "--", "")]
-    public void Words_HaveTheseCandidates(string expected, params string[] words) =>
-        string.Join('|', Completer.Of(CommandTree.Root, words).Select(line => line.Split('\t')[0]))
-            .Should()
-            .Be(expected);
+    [InlineData("NoTls", "doctor", "--ignore", "NoT")]
+    [InlineData("--ignore=NoTls,NoLeader", "doctor", "--ignore=NoTls,NoL")]
+    public async Task Words_HaveTheseCandidates(string expected, params string[] words) =>
+        string.Join('|', await CompleteAsync(Completer.BareWord, words)).Should().Be(expected);
 
     [Fact]
-    public void EveryCommand_IsACandidateWhereItStands()
+    public async Task EveryCommand_IsACandidateWhereItStands()
     {
         foreach (var (words, command) in Commands(CommandTree.Root, []))
-            Completer.Of(CommandTree.Root, [.. words, ""]).Should().Contain($"{command.Name}\t{command.Description}");
+            (await CompleteAsync(Completer.Word, [.. words, ""])).Should().Contain($"{command.Name}\t{command.Description}");
     }
 
     /// <summary>
@@ -102,6 +102,19 @@ public sealed class CompletionTests
         result.Should().Be(new ProcessResult(0, $"complete -o default -F _{link} {link}\nmake-mirror\n", ""));
     }
 
+    [Theory]
+    [InlineData("member remove", "+o default\n")]
+    [InlineData("snapshot status", "")]
+    public async Task Bash_WithoutCandidates_OffersFilesOnlyWhereOneFits(string typed, string options)
+    {
+        var words = $"COMP_WORDS=(\"$0\" --endpoints= {typed} ''); COMP_CWORD=4";
+        var script = $"{ShellScripts.Bash}compopt() {{ echo \"$*\"; }}; {words}; _kvctl";
+
+        var result = await ChildProcess.RunAsync("bash", ["--norc", "-euc", script, Checkout.Ctl]);
+
+        result.Should().Be(new ProcessResult(0, options, ""));
+    }
+
     [Fact]
     public async Task BashScript_HasNoSlipOfSyntax()
     {
@@ -132,6 +145,13 @@ public sealed class CompletionTests
         var run = new CtlRun();
         (await run.RunAsync("__completeNoDesc", "check", "p")).Should().Be(0);
         run.Output.Should().Be("perf\n");
+    }
+
+    private static async Task<string[]> CompleteAsync(string hidden, string[] words)
+    {
+        var run = new CtlRun();
+        await run.RunAsync([hidden, .. words]);
+        return run.Output.Split('\n', StringSplitOptions.RemoveEmptyEntries);
     }
 
     private static IEnumerable<(string[] Words, System.CommandLine.Command Command)> Commands(

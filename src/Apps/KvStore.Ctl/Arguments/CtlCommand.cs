@@ -31,7 +31,10 @@ internal sealed class CtlCommand(string name, string summary, string syntax = ""
     public override bool IsOwn => Example is not null && !IsOfEtcdutl;
 
     /// <summary>Creates the flags when they are needed, because each run uses only one command.</summary>
-    public Func<IEnumerable<Flag>> Flags { private get; init; } = static () => [];
+    public Func<IEnumerable<Flag>> Flags { get; init; } = static () => [];
+
+    /// <summary>What shell completion offers for the first arguments. For the others, it offers files.</summary>
+    public Names[] Completes { get; init; } = [];
 
     public Effect Effect { get; init; } = Effect.ChangesData;
 

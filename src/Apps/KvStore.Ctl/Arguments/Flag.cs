@@ -18,6 +18,9 @@ internal abstract record Flag(string Name, string Default, string Description)
     /// <summary>The values that shell completion offers.</summary>
     public string[] Values { get; init; } = [];
 
+    /// <summary>The names that shell completion looks up for the flag, or null.</summary>
+    public Names? Completes { get; init; }
+
     public static Flag<bool> Boolean(string name, string usage, bool standard = false, char? letter = null) =>
         new(name, standard ? "true" : "false", usage, TryBoolean) { Letter = letter };
 
@@ -136,8 +139,7 @@ internal sealed record Flag<T>(string Name, string Default, string Description, 
             DefaultValueFactory = _ => DefaultValue,
         };
         option.CustomParser = given => Parse(given, option);
-        if (Values.Length > 0)
-            option.CompletionSources.Add(Values);
+        
         return option;
     }
 

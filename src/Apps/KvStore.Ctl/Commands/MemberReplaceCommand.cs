@@ -34,7 +34,7 @@ internal static class MemberReplaceCommand
             Example = "member3 https://10.0.0.4:2380 --name member4",
             Flags = () => [NameFlag],
             Formats = Formats.All,
-            Run = RunAsync,
+            Completes = [Names.Members], Run = RunAsync,
         };
 
     private static async Task RunAsync(Invocation call)

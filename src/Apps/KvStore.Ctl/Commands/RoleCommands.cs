@@ -19,11 +19,11 @@ internal static class RoleCommands
         new("role", "Role related commands")
         {
             new CtlCommand("add", "Adds a new role", "<role name>") { Run = AddAsync },
-            new CtlCommand("delete", "Deletes a role", "<role name>") { Run = DeleteAsync },
+            new CtlCommand("delete", "Deletes a role", "<role name>") { Completes = [Names.Roles], Run = DeleteAsync },
             new CtlCommand("get", "Gets detailed information of a role", "<role name>")
             {
                 Effect = Effect.Reads,
-                Run = GetAsync,
+                Completes = [Names.Roles], Run = GetAsync,
             },
             new CtlCommand(
                 "grant-permission",
@@ -32,13 +32,13 @@ internal static class RoleCommands
             )
             {
                 Flags = () => [FromKeyFlag, PrefixFlag],
-                Run = GrantAsync,
+                Completes = [Names.Roles], Run = GrantAsync,
             },
             new CtlCommand("list", "Lists all roles") { Effect = Effect.Reads, Run = ListAsync },
             new CtlCommand("revoke-permission", "Revokes a key from a role", "<role name> <key> [endkey]")
             {
                 Flags = () => [FromKeyFlag, PrefixFlag],
-                Run = RevokeAsync,
+                Completes = [Names.Roles], Run = RevokeAsync,
             },
         };
 

@@ -21,23 +21,23 @@ internal static class UserCommands
                 Flags = () => [InteractiveFlag, NewUserPasswordFlag, NoPasswordFlag],
                 Run = AddAsync,
             },
-            new CtlCommand("delete", "Deletes a user", "<user name>") { Run = DeleteAsync },
+            new CtlCommand("delete", "Deletes a user", "<user name>") { Completes = [Names.Users], Run = DeleteAsync },
             new CtlCommand("get", "Gets detailed information of a user", "<user name> [options]")
             {
                 Flags = () => [DetailFlag],
                 Effect = Effect.Reads,
-                Run = GetAsync,
+                Completes = [Names.Users], Run = GetAsync,
             },
-            new CtlCommand("grant-role", "Grants a role to a user", "<user name> <role name>") { Run = GrantAsync },
+            new CtlCommand("grant-role", "Grants a role to a user", "<user name> <role name>") { Completes = [Names.Users, Names.Roles], Run = GrantAsync },
             new CtlCommand("list", "Lists all users") { Effect = Effect.Reads, Run = ListAsync },
             new CtlCommand("passwd", "Changes password of user", "<user name> [options]")
             {
                 Flags = () => [InteractiveFlag],
-                Run = PasswordAsync,
+                Completes = [Names.Users], Run = PasswordAsync,
             },
             new CtlCommand("revoke-role", "Revokes a role from a user", "<user name> <role name>")
             {
-                Run = RevokeAsync,
+                Completes = [Names.Users, Names.Roles], Run = RevokeAsync,
             },
         };
 

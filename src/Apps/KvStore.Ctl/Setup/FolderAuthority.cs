@@ -162,7 +162,7 @@ internal sealed class FolderAuthority(ClusterFolder folder, Invocation call)
             $"there is no {folder.ShownOf(file)}; name the cluster's folder with --dir, or put the file back"
         );
 
-    private static bool IsOfAuthority(string name) => name.ToUpperInvariant() is "CA" or "CA-NEXT" or "CA-OLD";
+    public static bool IsOfAuthority(string name) => name.ToUpperInvariant() is "CA" or "CA-NEXT" or "CA-OLD";
 
     private (string Certificate, string Key) NewAuthority() =>
         Certificates.NewAuthority(_now, _life > _authorityLifeMin ? _life : _authorityLifeMin);

@@ -46,7 +46,7 @@ internal static class CertCommands
                 Formats = Formats.Ignored,
                 NeedsCluster = false,
                 NeedsSystemAuthorities = static _ => false,
-                Run = Outcome.Of(Renew),
+                Completes = [Names.CertificateHolders], Run = Outcome.Of(Renew),
             },
         };
 

@@ -19,8 +19,7 @@ internal static class ClusterCommands
         Flag.Text(
             "--replace",
             "",
-            "The name of a member that is removed when the new one has caught up; with --offline, at once"
-        );
+            "The name of a member that is removed when the new one has caught up; with --offline, at once") with { Completes = Names.FolderMembers };
 
     public static CommandGroup Group { get; } =
         new("cluster", "Makes the files for a secure cluster, and for further members (KvStore only)")
@@ -62,7 +61,7 @@ internal static class ClusterCommands
                 Example = "member4",
                 Flags = () => [ClusterFolder.Flag, OfflineFlag, Outcome.DryRun],
                 Formats = Formats.Ignored,
-                Run = static call => Outcome.ReportAsync(call, () => RemoveAsync(call)),
+                Completes = [Names.FolderMembers], Run = static call => Outcome.ReportAsync(call, () => RemoveAsync(call)),
             },
         };
 
