@@ -95,6 +95,19 @@ public sealed class CommandChecksTests
         (await run.RunAsync(["--endpoints=", .. line.Split(' ')])).Should().Be(code, run.Errors);
     }
 
+    [Fact]
+    public async Task Command_ThatPrintsOnlySentences_IgnoresTheFormat()
+    {
+        using var folder = new Testing.TestFolder();
+        var flag = $"--dir={folder.Combine("cluster")}";
+        (await new CtlRun().RunAsync("cluster", "create", flag, "one=127.0.0.1")).Should().Be(0);
+        var run = new CtlRun();
+
+        (await run.RunAsync("cert", "renew", flag, "-w", "json")).Should().Be(0);
+
+        run.Output.Should().MatchRegex("(?m)^changed: ");
+    }
+
     private static string[] WordsOf(Command command) => Usage.PathOf(command).Split(' ')[1..];
 
     private static IEnumerable<Command> Leaves(Command command) =>

@@ -1,3 +1,5 @@
+using System.Net;
+using System.Net.Sockets;
 using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
@@ -52,6 +54,22 @@ public sealed class ExitCodeTests(OneMember member) : IClassFixture<OneMember>
         );
         nobody.ExitCode.Should().Be(2);
         nobody.Errors.Should().Be("Error: context deadline exceeded\n");
+    }
+
+    /// <summary>The port is bound, so that no other test takes it, but nothing listens on it.</summary>
+    [Theory]
+    [InlineData("get a", 1)]
+    [InlineData("put a b", 1)]
+    [InlineData("member list", 1)]
+    [InlineData("lease list", 2)]
+    [InlineData("lease timetolive 7", 2)]
+    public async Task NoConnection_EndsWithTheCodeOfTheManual(string line, int code)
+    {
+        using var closed = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+        closed.Bind(new IPEndPoint(IPAddress.Loopback, 0));
+        string[] flags = [$"--endpoints={closed.LocalEndPoint}", "--command-timeout=100ms"];
+
+        (await new CtlRun().RunAsync([.. flags, .. line.Split(' ')])).Should().Be(code);
     }
 
     /// <summary>Exit code 6 tells a script that the saved output is incomplete.</summary>

@@ -6,7 +6,7 @@ namespace KvStore.Ctl;
 internal static class LeaseCommands
 {
     private static Flag<bool> OnceFlag =>
-        Flag.Boolean("--once", "Resets the keep-alive time to its original value and cobrautl.Exits immediately");
+        Flag.Boolean("--once", "Resets the keep-alive time to its original value and exits immediately");
     private static Flag<bool> KeysFlag => Flag.Boolean("--keys", "Get keys attached to this lease");
 
     public static CommandGroup Group { get; } =
