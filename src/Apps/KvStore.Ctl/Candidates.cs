@@ -23,7 +23,11 @@ internal static class Candidates
     private static readonly TimeSpan _timeMax = TimeSpan.FromSeconds(1);
 
     /// <summary>Returns no names if anything fails or takes too long. The names are in GoText form.</summary>
-    public static async Task<IEnumerable<string>> FindAsync(Names names, IReadOnlyList<string> words, CtlEnvironment environment)
+    public static async Task<IEnumerable<string>> FindAsync(
+        Names names,
+        IReadOnlyList<string> words,
+        CtlEnvironment environment
+    )
     {
         var silent = environment with
         {
@@ -45,7 +49,12 @@ internal static class Candidates
         }
     }
 
-    private static async Task<List<string>> LookUpAsync(Names names, IReadOnlyList<string> words, CtlEnvironment environment, CancellationToken stopping)
+    private static async Task<List<string>> LookUpAsync(
+        Names names,
+        IReadOnlyList<string> words,
+        CtlEnvironment environment,
+        CancellationToken stopping
+    )
     {
         var line = CommandLine.Parse(CommandTree.Root, words);
         if (names == Names.FolderMembers)
@@ -56,7 +65,13 @@ internal static class Candidates
         if (SystemAuthorities.HasOwnTrust(line))
             environment.HideSystemAuthorities();
         var discovered = await DiscoveredEndpoints.FindAsync(line, environment.Names, environment.Errors, stopping);
-        using var call = new Invocation { Line = line, Environment = environment, Stopping = stopping, Discovered = discovered };
+        using var call = new Invocation
+        {
+            Line = line,
+            Environment = environment,
+            Stopping = stopping,
+            Discovered = discovered,
+        };
         using var client = new Client.KvClient(call.ClientOptions with { FailsFast = true });
         if (names == Names.Users)
             return [.. (await client.Auth.UserListAsync(new AuthUserListRequest(), stopping)).Users];
@@ -76,5 +91,6 @@ internal static class Candidates
 
     /// <summary>Bash inserts a candidate without quotation marks, so a name must have no meaning to a shell.</summary>
     private static bool IsPlainWord(string name) =>
-        name is [not ('-' or '@'), ..] && name.All(static letter => char.IsLetterOrDigit(letter) || letter is '-' or '_' or '.' or '@' or '/');
+        name is [not ('-' or '@'), ..]
+        && name.All(static letter => char.IsLetterOrDigit(letter) || letter is '-' or '_' or '.' or '@' or '/');
 }

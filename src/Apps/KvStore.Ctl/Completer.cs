@@ -28,7 +28,11 @@ internal static class Completer
     public static async Task<ExitCode> RunAsync(List<string> words, CtlEnvironment environment)
     {
         var whole = Rejoined(words[1..]);
-        var (candidates, allowsFiles) = await CompleteAsync([.. whole.SkipLast(1)], whole.LastOrDefault(""), environment);
+        var (candidates, allowsFiles) = await CompleteAsync(
+            [.. whole.SkipLast(1)],
+            whole.LastOrDefault(""),
+            environment
+        );
         foreach (var candidate in candidates)
             environment.Output.Write((words[0] == Word ? candidate : candidate.Split('\t')[0]) + "\n");
         return allowsFiles ? ExitCode.Success : NoFiles;
@@ -75,11 +79,14 @@ internal static class Completer
     }
 
     private static Completions Matching(IEnumerable<string> values, string kept, string begun) =>
-        new(values.Select(value => kept + value).Where(word => word.StartsWith(begun, StringComparison.Ordinal)), AllowsFiles: false);
+        new(
+            values.Select(value => kept + value).Where(word => word.StartsWith(begun, StringComparison.Ordinal)),
+            AllowsFiles: false
+        );
 
     /// <summary>System.CommandLine returns commands, flags and one-letter flags in one list.</summary>
     private static IEnumerable<string> CommandsAndFlags(Command command, string begun) =>
-command
+        command
             .GetCompletions(CompletionContext.Empty)
             .Where(item =>
                 item.Label.StartsWith(begun, StringComparison.Ordinal)

@@ -23,7 +23,12 @@ internal sealed class CtlException : Exception
     /// <summary>What cobra prints in place of the help of <see cref="UsageOf"/>, or null.</summary>
     public string? ShortUsage { get; init; }
 
+    public static CtlException Failure(string text) => new(ExitCode.Error, text);
+
     public static CtlException BadArguments(string text) => new(ExitCode.BadArguments, text);
+
+    public static CtlException Conflict(params string[] flags) =>
+        BadArguments($"{string.Join(" and ", flags)} cannot be set at the same time, choose one");
 }
 
 /// <summary>etcdctl's exit codes (etcd, pkg/cobrautl).</summary>

@@ -92,7 +92,7 @@ internal static class Program
         try
         {
             if (words is [Completer.Word or Completer.BareWord, ..])
-            return await Completer.RunAsync(words, environment);
+                return await Completer.RunAsync(words, environment);
 
             if (AsksForVersion(words))
                 words = [VersionCommand.Definition.Name];

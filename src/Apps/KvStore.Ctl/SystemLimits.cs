@@ -30,7 +30,7 @@ internal static class SystemLimits
     public static void CheckLibrary(ParseResult line)
     {
         if (NeedsOf(line) == Needs.Store && !RocksLibrary.TryLoad(out var failure))
-            throw new CtlException(ExitCode.Error, GoText.Of(failure));
+            throw CtlException.Failure(GoText.Of(failure));
     }
 
     /// <exception cref="CtlException">There is a program to start, and this system has no posix_spawn.</exception>

@@ -96,7 +96,9 @@ public sealed partial class HelpTests
     public async Task Command_OfEtcdctl_IsNotOwn()
     {
         var theirs = CommandsIn((await ChildProcess.RunAsync(Checkout.Etcdctl, ["help"])).Output);
-        var commands = theirs.Select(static path => CommandLine.Parse(CommandTree.Root, path.Split(' ')).CommandResult.Command);
+        var commands = theirs.Select(static path =>
+            CommandLine.Parse(CommandTree.Root, path.Split(' ')).CommandResult.Command
+        );
 
         commands.Cast<TreeCommand>().Where(static command => command.IsOwn).Select(Usage.PathOf).Should().BeEmpty();
     }

@@ -51,12 +51,22 @@ public sealed class MistakesTests
     [InlineData("cert renew", "--dry-rnu", "unknown flag: --dry-rnu\nDid you mean --dry-run?")]
     [InlineData("member replace", "--nonsense", "unknown flag: --nonsense")]
     [InlineData("doctor", "-x", "unknown shorthand flag: 'x' in -x")]
-    [InlineData("top", "--window", "flag needs an argument: --window\n--window: how far back calls count, up to 5m (default 10s)")]
-    [InlineData("top", "--window=x", "invalid argument \"x\" for \"--window\" flag: time: invalid duration \"x\"\n"
-        + "--window: how far back calls count, up to 5m (default 10s)")]
+    [InlineData(
+        "top",
+        "--window",
+        "flag needs an argument: --window\n--window: how far back calls count, up to 5m (default 10s)"
+    )]
+    [InlineData(
+        "top",
+        "--window=x",
+        "invalid argument \"x\" for \"--window\" flag: time: invalid duration \"x\"\n"
+            + "--window: how far back calls count, up to 5m (default 10s)"
+    )]
     [InlineData("takeover finish", "--wal-dir=x", "required flag(s) \"data-dir\" not set")]
     public async Task WrongFlag_OfAnOwnCommand_IsToldOnceWithAHint(string command, string flag, string text) =>
-        (await RunAsync($"{command} {flag}")).Should().Be((1, "", $"Error: {text}\nRun 'kvctl {command} --help' for usage.\n"));
+        (await RunAsync($"{command} {flag}"))
+            .Should()
+            .Be((1, "", $"Error: {text}\nRun 'kvctl {command} --help' for usage.\n"));
 
     [Theory]
     [InlineData("get")]
@@ -67,7 +77,8 @@ public sealed class MistakesTests
         var help = (await RunAsync($"help {command}")).Output;
 
         (await RunAsync($"{command} --hxe")).Should().Be((1, help, $"{Error}\n{Error}"));
-        (await RunAsync($"{command} --hxe", hasTerminal: true)).Should()
+        (await RunAsync($"{command} --hxe", hasTerminal: true))
+            .Should()
             .Be((1, "", $"{Error}Did you mean --hex?\nRun 'kvctl {command} --help' for usage.\n"));
     }
 
@@ -85,9 +96,18 @@ public sealed class MistakesTests
         watched.Errors.Should().StartWith(inScript.Errors + hint);
     }
 
-    private static async Task<(int Code, string Output, string Errors)> RunAsync(string line, bool hasTerminal = false, string input = "")
+    private static async Task<(int Code, string Output, string Errors)> RunAsync(
+        string line,
+        bool hasTerminal = false,
+        string input = ""
+    )
     {
-        var run = new CtlRun { HasTerminal = hasTerminal, Input = new StringReader(input), HostSystem = HostSystem.Linux };
+        var run = new CtlRun
+        {
+            HasTerminal = hasTerminal,
+            Input = new StringReader(input),
+            HostSystem = HostSystem.Linux,
+        };
         var code = await run.RunAsync(["--endpoints=", .. line.Split(' ')]);
         return (code, run.Output, run.Errors);
     }

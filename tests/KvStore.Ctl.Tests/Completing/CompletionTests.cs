@@ -26,7 +26,9 @@ public sealed class CompletionTests
     public async Task EveryCommand_IsACandidateWhereItStands()
     {
         foreach (var (words, command) in Commands(CommandTree.Root, []))
-            (await CompleteAsync(Completer.Word, [.. words, ""])).Should().Contain($"{command.Name}\t{command.Description}");
+            (await CompleteAsync(Completer.Word, [.. words, ""]))
+                .Should()
+                .Contain($"{command.Name}\t{command.Description}");
     }
 
     /// <summary>
@@ -108,7 +110,7 @@ public sealed class CompletionTests
     public async Task Bash_WithoutCandidates_OffersFilesOnlyWhereOneFits(string typed, string options)
     {
         var words = $"COMP_WORDS=(\"$0\" --endpoints= {typed} ''); COMP_CWORD=4";
-        var script = $"{ShellScripts.Bash}compopt() {{ echo \"$*\"; }}; {words}; _kvctl";
+        var script = $"{ShellScripts.Bash}compopt() {{ echo \"$@\"; }}; {words}; _kvctl";
 
         var result = await ChildProcess.RunAsync("bash", ["--norc", "-euc", script, Checkout.Ctl]);
 

@@ -1,7 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
 using KvStore.Testing;
-using Microsoft.Extensions.Time.Testing;
 
 namespace KvStore.Ctl.Tests;
 
@@ -84,15 +83,28 @@ public sealed class NameCompletionTests(OneMember member) : IClassFixture<OneMem
         var run = new CtlRun
         {
             Time = _time,
-            Variables = { ["KVCTL_ENDPOINTS"] = member.Endpoint, ["KVCTL_COMMAND_TIMEOUT"] = "1h", ["KVCTL_DEBUG"] = "true" },
+            Variables =
+            {
+                ["KVCTL_ENDPOINTS"] = member.Endpoint,
+                ["KVCTL_COMMAND_TIMEOUT"] = "1h",
+                ["KVCTL_DEBUG"] = "true",
+            },
         };
         var prompts = new List<string>();
         var environment = run.Environment with
         {
-            AskPassword = prompt => { prompts.Add(prompt); return ""; },
+            AskPassword = prompt =>
+            {
+                prompts.Add(prompt);
+                return "";
+            },
         };
 
-        var code = await Ctl.Program.RunAsync([Completer.Word, .. line.Split(' ')], environment, CancellationToken.None);
+        var code = await Ctl.Program.RunAsync(
+            [Completer.Word, .. line.Split(' ')],
+            environment,
+            CancellationToken.None
+        );
 
         prompts.Should().BeEmpty();
         run.Errors.Should().BeEmpty();

@@ -35,7 +35,9 @@ internal static class CommandLine
         {
             PflagWords.Write(rest, FlagsOf(root, path[^1]), takesWords: path[^1] is CtlCommand, written);
         }
-        catch (CtlException refused) { mistake = refused;
+        catch (CtlException refused)
+        {
+            mistake = refused;
         }
 
         var line = root.Parse(written, _literalParsing);
@@ -103,7 +105,7 @@ internal static class CommandLine
             else
             {
                 if (path[^1] is not CtlCommand)
-refusal = Mistakes.UnknownCommand(path[^1], words[at]);
+                    refusal = Mistakes.UnknownCommand(path[^1], words[at]);
                 break;
             }
         }
@@ -137,8 +139,11 @@ refusal = Mistakes.UnknownCommand(path[^1], words[at]);
     /// </summary>
     private static CtlException? FirstWrongValue(ParseResult line)
     {
-        var first = line.Errors.Where(static error => error.SymbolResult is OptionResult { Tokens.Count: > 0 })
-            .MinBy(error => line.Tokens.TakeWhile(token => token != ((OptionResult)error.SymbolResult!).IdentifierToken).Count());
+        var first = line
+            .Errors.Where(static error => error.SymbolResult is OptionResult { Tokens.Count: > 0 })
+            .MinBy(error =>
+                line.Tokens.TakeWhile(token => token != ((OptionResult)error.SymbolResult!).IdentifierToken).Count()
+            );
         return first?.SymbolResult is OptionResult wrong ? Mistakes.WrongValue(first.Message, wrong.Option) : null;
     }
 }

@@ -54,7 +54,7 @@ internal static class DiscoveredEndpoints
         }
 
         if (problems.Count == _services.Length)
-            throw new CtlException(ExitCode.Error, "dns lookup errors: " + string.Join(" and ", problems));
+            throw CtlException.Failure("dns lookup errors: " + string.Join(" and ", problems));
         if (!flags.Value(GlobalFlags.InsecureDiscovery))
             DropInsecure(found, errors);
         return found.Count > 0 ? [.. found.Select(GoText.Of)] : null;

@@ -139,7 +139,7 @@ internal sealed record Flag<T>(string Name, string Default, string Description, 
             DefaultValueFactory = _ => DefaultValue,
         };
         option.CustomParser = given => Parse(given, option);
-        
+
         return option;
     }
 

@@ -53,7 +53,7 @@ internal static class PflagWords
         var equals = word.IndexOf('=', StringComparison.Ordinal);
         var name = equals < 0 ? word : word[..equals];
         if (name is "--" or ['-', '-', '-', ..])
-            throw new CtlException(ExitCode.Error, $"bad flag syntax: {word}");
+            throw CtlException.Failure($"bad flag syntax: {word}");
         var flag = Find(flags, name) ?? throw Mistakes.UnknownFlag(name, flags);
         if (equals >= 0)
             Write(flag, word[(equals + 1)..], written);
@@ -69,7 +69,7 @@ internal static class PflagWords
         for (var at = 1; at < word.Length; at++)
         {
             var flag = Find(flags, $"-{word[at]}")
-                ?? throw new CtlException(ExitCode.Error, $"unknown shorthand flag: '{word[at]}' in {word}");
+                ?? throw CtlException.Failure($"unknown shorthand flag: '{word[at]}' in {word}");
             var behind = word[(at + 1)..];
             if (behind.Length == 0 || (flag is Option<bool> && behind[0] != '='))
             {

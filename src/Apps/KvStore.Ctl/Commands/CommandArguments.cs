@@ -46,7 +46,7 @@ internal readonly record struct KeyArguments(ByteString Key, ByteString RangeEnd
     public static KeyArguments Of(List<string> arguments, bool prefix, bool fromKey)
     {
         if (prefix && fromKey)
-            throw CtlException.BadArguments("`--prefix` and `--from-key` cannot be set at the same time, choose one");
+            throw CtlException.Conflict("`--prefix`", "`--from-key`");
         if (arguments.Count > 1 && (prefix || fromKey))
             throw CtlException.BadArguments(
                 "too many arguments, only accept one argument when `--prefix` or `--from-key` is set"

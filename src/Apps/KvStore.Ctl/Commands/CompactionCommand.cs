@@ -25,7 +25,7 @@ internal static class CompactionCommand
     {
         call.RequireArguments(1, "compaction command needs 1 argument");
         if (!GoNumbers.TryParseInt64(call.Arguments[0], 10, out var revision, out var error))
-            throw new CtlException(ExitCode.Error, error);
+            throw CtlException.Failure(error);
         var request = new CompactionRequest { Revision = revision, Physical = call.Value(PhysicalFlag) };
         if (request.Physical)
             await CompactPhysicallyAsync(call, call.Client, request);

@@ -56,7 +56,7 @@ internal static class DefragCommand
         }
 
         if (failures > 0)
-            throw new CtlException(ExitCode.Error, "");
+            throw CtlException.Failure("");
     }
 }
 
@@ -109,8 +109,7 @@ internal static class OfflineDefragCommand
         catch (StorageException refused)
         {
             var wayOut = refused.Failure is StorageFailure.Corrupt or StorageFailure.Io ? DamageAdvice : "";
-            throw new CtlException(
-                ExitCode.Error,
+            throw CtlException.Failure(
                 $"Failed to defragment etcd data[{directory}] ({GoText.Of(refused.Message)}){wayOut}"
             );
         }

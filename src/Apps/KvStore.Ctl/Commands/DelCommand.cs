@@ -52,9 +52,7 @@ internal static class DelCommand
         if (batchKeys < 0)
             throw CtlException.BadArguments($"{BatchSizeFlag} must be 0 or more, not {batchKeys}");
         if (batchKeys > 0 && call.Value(PrevKvFlag))
-            throw CtlException.BadArguments(
-                $"`{BatchSizeFlag}` and `--prev-kv` cannot be set at the same time, choose one"
-            );
+            throw CtlException.Conflict($"`{BatchSizeFlag}`", "`--prev-kv`");
         var printer = call.Printer;
         var request = Request(call, call.Arguments, call.Line);
         printer.Del(
@@ -71,7 +69,7 @@ internal static class DelCommand
         }
         catch (GrpcException refused) when (BatchDeletion.IsTooLarge(refused))
         {
-            throw new CtlException(ExitCode.Error, $"{ErrorText.Of(refused)}, or {advice}");
+            throw CtlException.Failure($"{ErrorText.Of(refused)}, or {advice}");
         }
         catch (GrpcException late) when (!request.RangeEnd.IsEmpty && IsUnanswered(late))
         {

@@ -46,7 +46,7 @@ internal static class EndpointCommands
         });
         call.Printer.EndpointStatus(found);
         if (failure is not null)
-            throw new CtlException(ExitCode.Error, "");
+            throw CtlException.Failure("");
     }
 
     private static async Task HashAsync(Invocation call)
@@ -63,7 +63,7 @@ internal static class EndpointCommands
         });
         call.Printer.EndpointHash(found);
         if (failure is not null)
-            throw new CtlException(ExitCode.Error, failure);
+            throw CtlException.Failure(failure);
     }
 
     /// <returns>The error of the first endpoint that failed, or null.</returns>
@@ -98,7 +98,7 @@ internal static class EndpointCommands
             call.Errors.Write($"{endpoint.Cause}\n");
         call.Printer.EndpointHealth(found, call.Errors);
         if (found.Any(endpoint => !endpoint.IsHealthy))
-            throw new CtlException(ExitCode.Error, "unhealthy cluster");
+            throw CtlException.Failure("unhealthy cluster");
     }
 
     private static async Task<EndpointHealth> CheckAsync(Invocation call, string endpoint)

@@ -71,9 +71,7 @@ internal static class GetCommand
                 "get command needs one argument as key and an optional argument as range_end"
             );
         if (flags.Value(KeysOnlyFlag) && flags.Value(CountOnlyFlag))
-            throw CtlException.BadArguments(
-                "`--keys-only` and `--count-only` cannot be set at the same time, choose one"
-            );
+            throw CtlException.Conflict("`--keys-only`", "`--count-only`");
         var keys = KeyArguments.Of(arguments, flags.Value(PrefixFlag), flags.Value(FromKeyFlag));
         var (order, target) = Sorting(flags);
         return new RangeRequest

@@ -22,7 +22,8 @@ internal static class HashKvCommand
             NeedsCluster = false,
             Effect = Effect.Reads,
             Needs = Needs.Store,
-            IsOfEtcdutl = true, Run = RunAsync,
+            IsOfEtcdutl = true,
+            Run = RunAsync,
         };
 
     private static async Task RunAsync(Invocation call)
@@ -50,7 +51,7 @@ internal static class HashKvCommand
         }
         catch (StorageException refused)
         {
-            throw new CtlException(ExitCode.Error, GoText.Of(refused.Message));
+            throw CtlException.Failure(GoText.Of(refused.Message));
         }
     }
 

@@ -47,7 +47,7 @@ internal sealed class HistoryCommand(Invocation call, ByteString key, ValueDispl
     {
         var now = await ReadAsync(revision: 0);
         if (from > now.Header.Revision)
-            throw new CtlException(ExitCode.Error, EtcdErrors.FutureRevision.Text);
+            throw CtlException.Failure(EtcdErrors.FutureRevision.Text);
         // For an existing key, stop at its last change. That avoids progress notifications, which old etcd releases
         // send too early.
         var until = now.Kvs is [var current] ? current.ModRevision : now.Header.Revision;
@@ -66,8 +66,7 @@ internal sealed class HistoryCommand(Invocation call, ByteString key, ValueDispl
                 _value = null;
                 await NoteAsync($"revisions before {from} are compacted");
                 if (from > now.Header.Revision)
-                    throw new CtlException(
-                        ExitCode.Error,
+                    throw CtlException.Failure(
                         "the versions were compacted while they were read; run the command again"
                     );
             }

@@ -92,7 +92,7 @@ internal static class LeaseCommands
         }
         catch (GrpcException refused)
         {
-            throw new CtlException(ExitCode.Error, $"{what} ({ErrorText.Of(refused)})");
+            throw CtlException.Failure($"{what} ({ErrorText.Of(refused)})");
         }
     }
 

@@ -113,14 +113,13 @@ internal static class LimitCommands
         }
         catch (GrpcException unknown) when (unknown.Code == StatusCode.Unimplemented)
         {
-            throw new CtlException(
-                ExitCode.Error,
+            throw CtlException.Failure(
                 "this server does not support limits: it is etcd, or an older release of KvStore"
             );
         }
         catch (GrpcException refused) when (refused.Status.Message.StartsWith("kvstore: ", StringComparison.Ordinal))
         {
-            throw new CtlException(ExitCode.Error, GoText.Of(refused.Status.Message));
+            throw CtlException.Failure(GoText.Of(refused.Status.Message));
         }
     }
 }

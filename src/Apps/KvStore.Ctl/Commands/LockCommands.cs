@@ -45,7 +45,7 @@ internal static class LockCommand
         {
             var shown = await acquired.ReadKeyAsync();
             if (shown.Kvs.Count == 0)
-                throw new CtlException(ExitCode.Error, "lock lost on init");
+                throw CtlException.Failure("lock lost on init");
             if (call.Arguments.Count > 1)
                 await ExecuteAsync(call, acquired, shown);
             else
@@ -89,7 +89,7 @@ internal static class LockCommand
         }
         catch (Win32Exception refused)
         {
-            return new CtlException(ExitCode.Error, ChildProgram.Refusal(call.Arguments[1], refused));
+            return CtlException.Failure(ChildProgram.Refusal(call.Arguments[1], refused));
         }
     }
 }

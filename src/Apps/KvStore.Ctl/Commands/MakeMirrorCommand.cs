@@ -130,9 +130,7 @@ internal static class MakeMirrorCommand
         var destination = flags.Value(DestPrefixFlag);
         var isBare = flags.Value(NoDestPrefixFlag);
         if (isBare && destination.Length > 0)
-            throw CtlException.BadArguments(
-                "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one"
-            );
+            throw CtlException.Conflict("`--dest-prefix`", "`--no-dest-prefix`");
         var operations = flags.Value(MaxTxnOpsFlag);
         if (operations < 0)
             throw CtlException.BadArguments($"--max-txn-ops must be 0 or more, not {operations}");
@@ -330,10 +328,9 @@ internal sealed class Mirror(Invocation call, KvClient destination, MirrorPlan p
         await foreach (var answer in watcher.ReadAllAsync(stopping))
         {
             if (answer.CompactRevision != 0 && !Protocol.ReplacedStore.IsCancellation(answer))
-                throw new CtlException(ExitCode.Error, "etcdserver: mvcc: required revision has been compacted");
+                throw CtlException.Failure("etcdserver: mvcc: required revision has been compacted");
             if (answer.Canceled)
-                throw new CtlException(
-                    ExitCode.Error,
+                throw CtlException.Failure(
                     answer.CancelReason.Length > 0 ? GoText.Of(answer.CancelReason) : "watch is canceled by the server"
                 );
             await ApplyAsync(answer.Events, stopping);

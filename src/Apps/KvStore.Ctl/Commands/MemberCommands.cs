@@ -38,21 +38,24 @@ internal static class MemberCommands
             new CtlCommand("promote", "Promotes a non-voting member in the cluster", "<memberID or name>")
             {
                 Formats = Formats.SimpleJsonAndProtobuf,
-                Completes = [Names.Members], Run = PromoteAsync,
+                Completes = [Names.Members],
+                Run = PromoteAsync,
             },
             MemberRecoverCommand.Definition,
             MemberReplaceCommand.Definition,
             new CtlCommand("remove", "Removes a member from the cluster", "<memberID or name>")
             {
                 Formats = Formats.SimpleJsonAndProtobuf,
-                Completes = [Names.Members], Run = RemoveAsync,
+                Completes = [Names.Members],
+                Run = RemoveAsync,
             },
             MemberTrustCommand.Definition,
             new CtlCommand("update", "Updates a member in the cluster", "<memberID or name> [options]")
             {
                 Flags = () => [PeerUrlsFlag, ReadReplica],
                 Formats = Formats.SimpleJsonAndProtobuf,
-                Completes = [Names.Members], Run = UpdateAsync,
+                Completes = [Names.Members],
+                Run = UpdateAsync,
             },
         };
 

@@ -34,7 +34,8 @@ internal static class MemberReplaceCommand
             Example = "member3 https://10.0.0.4:2380 --name member4",
             Flags = () => [NameFlag],
             Formats = Formats.All,
-            Completes = [Names.Members], Run = RunAsync,
+            Completes = [Names.Members],
+            Run = RunAsync,
         };
 
     private static async Task RunAsync(Invocation call)
@@ -170,19 +171,17 @@ internal sealed record ReplacementState
             && seen.Removed.Contains(joining.Replaces)
             && IsOrWas(joining.Replaces, oldMember);
         if (replaced is null && !wasReplaced && joining is not null && Find([joining], oldMember) is not null)
-            throw new CtlException(
-                ExitCode.Error,
+            throw CtlException.Failure(
                 $"member {oldMember} already uses these peer URLs; give the URLs of the new member"
             );
         if (replaced is null && !wasReplaced)
-            throw new CtlException(ExitCode.Error, $"no member has the ID or name {oldMember}");
+            throw CtlException.Failure($"no member has the ID or name {oldMember}");
         if (replaced is { Member.IsReadReplica: true })
-            throw new CtlException(
-                ExitCode.Error,
+            throw CtlException.Failure(
                 $"member {oldMember} is a read replica; remove it and add a new one with --read-replica"
             );
         if (replaced is { Member.IsLearner: true })
-            throw new CtlException(ExitCode.Error, $"member {oldMember} is a learner; remove it and add a new one");
+            throw CtlException.Failure($"member {oldMember} is a learner; remove it and add a new one");
         return new ReplacementState
         {
             Replaced = replaced,

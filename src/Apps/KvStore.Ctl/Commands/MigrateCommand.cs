@@ -34,7 +34,8 @@ internal static class MigrateCommand
             NeedsCluster = false,
             Formats = Formats.Ignored,
             Needs = Needs.Store,
-            IsOfEtcdutl = true, Run = RunAsync,
+            IsOfEtcdutl = true,
+            Run = RunAsync,
         };
 
     private static async Task RunAsync(Invocation call)
@@ -50,13 +51,12 @@ internal static class MigrateCommand
         }
         catch (StorageException refused)
         {
-            throw new CtlException(ExitCode.Error, GoText.Of(refused.Message));
+            throw CtlException.Failure(GoText.Of(refused.Message));
         }
 
         if (target != StorageVersion)
         {
-            throw new CtlException(
-                ExitCode.Error,
+            throw CtlException.Failure(
                 $"cannot migrate to storage version {GoText.Quote(target)}: KvStore supports only {StorageVersion}; "
                     + "to move the data to another version of etcd, save a snapshot (kvctl snapshot save) and restore it there (etcdutl snapshot restore)"
             );

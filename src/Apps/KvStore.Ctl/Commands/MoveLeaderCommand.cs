@@ -8,7 +8,8 @@ internal static class MoveLeaderCommand
         new("move-leader", "Transfers leadership to another etcd cluster member.", "<transferee-member-id or name>")
         {
             Formats = Formats.SimpleJsonAndProtobuf,
-            Completes = [Names.Members], Run = RunAsync,
+            Completes = [Names.Members],
+            Run = RunAsync,
         };
 
     /// <summary>Only the leader can transfer its leadership, so this looks for it among the endpoints.</summary>

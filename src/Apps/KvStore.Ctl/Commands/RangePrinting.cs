@@ -49,8 +49,7 @@ internal sealed class RangePrinting(Invocation call, RangeRequest request, Func<
         }
         catch (GrpcException refused) when (refused.Status.Message == EtcdErrors.Compacted.Text)
         {
-            throw new CtlException(
-                ExitCode.Error,
+            throw CtlException.Failure(
                 $"{EtcdErrors.Compacted.Text} while the keys were read, so the output is incomplete; try again, or read a snapshot with --snapshot"
             );
         }

@@ -23,7 +23,8 @@ internal static class RoleCommands
             new CtlCommand("get", "Gets detailed information of a role", "<role name>")
             {
                 Effect = Effect.Reads,
-                Completes = [Names.Roles], Run = GetAsync,
+                Completes = [Names.Roles],
+                Run = GetAsync,
             },
             new CtlCommand(
                 "grant-permission",
@@ -32,13 +33,15 @@ internal static class RoleCommands
             )
             {
                 Flags = () => [FromKeyFlag, PrefixFlag],
-                Completes = [Names.Roles], Run = GrantAsync,
+                Completes = [Names.Roles],
+                Run = GrantAsync,
             },
             new CtlCommand("list", "Lists all roles") { Effect = Effect.Reads, Run = ListAsync },
             new CtlCommand("revoke-permission", "Revokes a key from a role", "<role name> <key> [endkey]")
             {
                 Flags = () => [FromKeyFlag, PrefixFlag],
-                Completes = [Names.Roles], Run = RevokeAsync,
+                Completes = [Names.Roles],
+                Run = RevokeAsync,
             },
         };
 
@@ -77,30 +80,24 @@ internal static class RoleCommands
     private static async Task AddAsync(Invocation call)
     {
         call.RequireArguments(1, "role add command requires role name as its argument");
-        var answer = await call.Client.Auth.RoleAddAsync(
-            new AuthRoleAddRequest { Name = Unicode(call, 0) },
-            call.Stopping
-        );
+        var request = new AuthRoleAddRequest { Name = Unicode(call, 0) };
+        var answer = await call.Client.Auth.RoleAddAsync(request, call.Stopping);
         call.Printer.Confirm(answer, $"Role {call.Arguments[0]} created");
     }
 
     private static async Task DeleteAsync(Invocation call)
     {
         call.RequireArguments(1, "role delete command requires role name as its argument");
-        var answer = await call.Client.Auth.RoleDeleteAsync(
-            new AuthRoleDeleteRequest { Role = Unicode(call, 0) },
-            call.Stopping
-        );
+        var request = new AuthRoleDeleteRequest { Role = Unicode(call, 0) };
+        var answer = await call.Client.Auth.RoleDeleteAsync(request, call.Stopping);
         call.Printer.Confirm(answer, $"Role {call.Arguments[0]} deleted");
     }
 
     private static async Task GetAsync(Invocation call)
     {
         call.RequireArguments(1, "role get command requires role name as its argument");
-        var answer = await call.Client.Auth.RoleGetAsync(
-            new AuthRoleGetRequest { Role = Unicode(call, 0) },
-            call.Stopping
-        );
+        var request = new AuthRoleGetRequest { Role = Unicode(call, 0) };
+        var answer = await call.Client.Auth.RoleGetAsync(request, call.Stopping);
         call.Printer.Confirm(answer, Describe(call.Arguments[0], answer));
     }
 

@@ -35,7 +35,8 @@ internal static class SnapshotCommands
                 Flags = () => [VerifyFlag],
                 NeedsCluster = false,
                 Effect = Effect.Reads,
-                IsOfEtcdutl = true, Run = StatusAsync,
+                IsOfEtcdutl = true,
+                Run = StatusAsync,
             },
         };
 

@@ -50,7 +50,8 @@ internal static class SnapshotRestoreCommand
             NeedsCluster = false,
             Formats = Formats.Ignored,
             Needs = Needs.Store,
-            IsOfEtcdutl = true, Run = RunAsync,
+            IsOfEtcdutl = true,
+            Run = RunAsync,
         };
 
     public static CtlCommand Bump { get; } =
@@ -98,8 +99,7 @@ internal static class SnapshotRestoreCommand
         var now = call.Environment.Time.GetUtcNow();
         var above = call.Value(AboveFlag);
         if (RestoreClock.IsBehind(new Revision(revision), now) && above < revision)
-            throw new CtlException(
-                ExitCode.Error,
+            throw CtlException.Failure(
                 "the snapshot's revision is ahead of the clock; correct the clock, or give the highest revision that clients saw with --above"
             );
         if (above > long.MaxValue / 4)

@@ -47,7 +47,7 @@ internal static class StepTimeout
                     && ended is OperationCanceledException or GrpcException { Code: StatusCode.Canceled }
                 )
             {
-                throw new CtlException(ExitCode.Error, "context deadline exceeded");
+                throw CtlException.Failure("context deadline exceeded");
             }
         }
     }

@@ -50,10 +50,7 @@ internal static class TakeoverCommands
         RefuseArguments(call);
         var problems = call.IsGiven(DataDirectory.Flag) ? CheckDirectory(call) : await CheckClusterAsync(call);
         if (problems.Count > 0)
-            throw new CtlException(
-                ExitCode.Error,
-                GoText.Of("not ready for a takeover:\n  " + string.Join("\n  ", problems))
-            );
+            throw CtlException.Failure(GoText.Of("not ready for a takeover:\n  " + string.Join("\n  ", problems)));
     }
 
     private static Task FinishAsync(Invocation call)
@@ -78,7 +75,7 @@ internal static class TakeoverCommands
         }
         catch (StorageException refused)
         {
-            throw new CtlException(ExitCode.Error, GoText.Of(refused.Message));
+            throw CtlException.Failure(GoText.Of(refused.Message));
         }
     }
 
@@ -93,14 +90,10 @@ internal static class TakeoverCommands
             return TakeoverFiles.Find(files, etcd) switch
             {
                 DirectoryOwner.Etcd => CheckSpace(call, etcd, Verify(call, files, etcd)),
-                DirectoryOwner.TakenOver => throw new CtlException(
-                    ExitCode.Error,
+                DirectoryOwner.TakenOver => throw CtlException.Failure(
                     GoText.Of($"KvStore has already taken over {etcd.DataDirectory}")
                 ),
-                _ => throw new CtlException(
-                    ExitCode.Error,
-                    GoText.Of($"{etcd.DataDirectory} is not a data directory of etcd")
-                ),
+                _ => throw CtlException.Failure(GoText.Of($"{etcd.DataDirectory} is not a data directory of etcd")),
             };
         }
         catch (StorageException refused)

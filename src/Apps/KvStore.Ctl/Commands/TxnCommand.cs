@@ -64,7 +64,11 @@ internal static class TxnCommand
         {
             // As in etcdctl, a last line without a line feed is ignored.
             if (!GoLines.TryRead(call.Input, call.InputLimit.BytesMax, out var line))
-                throw new CtlException(ExitCode.InvalidInput, "EOF") { Hint = "End the comparisons, the requests for success and those for failure with an empty line each." };
+                throw new CtlException(ExitCode.InvalidInput, "EOF")
+                {
+                    Hint =
+                        "End the comparisons, the requests for success and those for failure with an empty line each.",
+                };
             if (GoText.Trim(line) is not { Length: > 0 } text)
                 return;
             call.InputLimit.CheckSize(bytes);
@@ -76,7 +80,8 @@ internal static class TxnCommand
     private static RequestOp Operation(Command operations, string line, Invocation call)
     {
         var words = GoWords.Split(line);
-        if (words.Count < 2) throw InvalidOperation( $"invalid txn compare request: {line}");
+        if (words.Count < 2)
+            throw InvalidOperation($"invalid txn compare request: {line}");
         ParseResult parsed;
         try
         {
@@ -181,5 +186,8 @@ internal static class TxnCompare
     private static CtlException Malformed(string what) => Refusal($"malformed comparison: {what}");
 
     private static CtlException Refusal(string text) =>
-        new(ExitCode.InvalidInput, text) { Hint = "Comparisons come first, such as value(\"key\") = \"text\"; an empty line ends them." };
+        new(ExitCode.InvalidInput, text)
+        {
+            Hint = "Comparisons come first, such as value(\"key\") = \"text\"; an empty line ends them.",
+        };
 }

@@ -26,18 +26,25 @@ internal static class UserCommands
             {
                 Flags = () => [DetailFlag],
                 Effect = Effect.Reads,
-                Completes = [Names.Users], Run = GetAsync,
+                Completes = [Names.Users],
+                Run = GetAsync,
             },
-            new CtlCommand("grant-role", "Grants a role to a user", "<user name> <role name>") { Completes = [Names.Users, Names.Roles], Run = GrantAsync },
+            new CtlCommand("grant-role", "Grants a role to a user", "<user name> <role name>")
+            {
+                Completes = [Names.Users, Names.Roles],
+                Run = GrantAsync,
+            },
             new CtlCommand("list", "Lists all users") { Effect = Effect.Reads, Run = ListAsync },
             new CtlCommand("passwd", "Changes password of user", "<user name> [options]")
             {
                 Flags = () => [InteractiveFlag],
-                Completes = [Names.Users], Run = PasswordAsync,
+                Completes = [Names.Users],
+                Run = PasswordAsync,
             },
             new CtlCommand("revoke-role", "Revokes a role from a user", "<user name> <role name>")
             {
-                Completes = [Names.Users, Names.Roles], Run = RevokeAsync,
+                Completes = [Names.Users, Names.Roles],
+                Run = RevokeAsync,
             },
         };
 
@@ -73,20 +80,16 @@ internal static class UserCommands
     private static async Task DeleteAsync(Invocation call)
     {
         call.RequireArguments(1, "user delete command requires user name as its argument");
-        var answer = await call.Client.Auth.UserDeleteAsync(
-            new AuthUserDeleteRequest { Name = Unicode(call, 0) },
-            call.Stopping
-        );
+        var request = new AuthUserDeleteRequest { Name = Unicode(call, 0) };
+        var answer = await call.Client.Auth.UserDeleteAsync(request, call.Stopping);
         call.Printer.Confirm(answer, $"User {call.Arguments[0]} deleted");
     }
 
     private static async Task GetAsync(Invocation call)
     {
         call.RequireArguments(1, "user get command requires user name as its argument");
-        var answer = await call.Client.Auth.UserGetAsync(
-            new AuthUserGetRequest { Name = Unicode(call, 0) },
-            call.Stopping
-        );
+        var request = new AuthUserGetRequest { Name = Unicode(call, 0) };
+        var answer = await call.Client.Auth.UserGetAsync(request, call.Stopping);
         if (!call.Value(DetailFlag))
         {
             call.Printer.Confirm(

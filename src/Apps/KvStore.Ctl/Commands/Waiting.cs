@@ -41,7 +41,7 @@ internal static class Waiting
                 // Release the old key, which would block the new one until it expires.
                 await session.DisposeAsync();
                 if (await session.Ended != SessionEnd.NotRenewed)
-                    throw new CtlException(ExitCode.Error, lostText);
+                    throw CtlException.Failure(lostText);
             }
             catch (Exception failed) when (failed is OperationCanceledException or GrpcException or PlaceLostException)
             {
@@ -50,10 +50,7 @@ internal static class Waiting
                     await FinishAsync(call, limit => session.DisposeAsync().AsTask().WaitAsync(limit))
                         .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 var text = failed is GrpcException refused ? ErrorText.Of(refused) : lostText;
-                throw new CtlException(
-                    ExitCode.Error,
-                    call.Stopping.IsCancellationRequested ? "context canceled" : text
-                );
+                throw CtlException.Failure(call.Stopping.IsCancellationRequested ? "context canceled" : text);
             }
         }
     }
@@ -98,7 +95,7 @@ internal static class Waiting
         catch (Exception ended)
             when (ended is OperationCanceledException or GrpcException && limit.IsCancellationRequested)
         {
-            throw new CtlException(ExitCode.Error, "context deadline exceeded");
+            throw CtlException.Failure("context deadline exceeded");
         }
     }
 }
@@ -123,7 +120,7 @@ internal sealed class AcquiredKey(Invocation call, Session session, KvBytes key,
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(call.Stopping, lost);
         await Task.Delay(Timeout.InfiniteTimeSpan, ending.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!call.Stopping.IsCancellationRequested)
-            throw new CtlException(ExitCode.Error, lostText);
+            throw CtlException.Failure(lostText);
         await ReleaseAsync();
     }
 

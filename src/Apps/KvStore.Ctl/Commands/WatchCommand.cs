@@ -228,7 +228,7 @@ internal static class WatchCommand
             Complain(call, $"command {shown} error ({ChildProgram.Refusal(program[0], refused)})");
         }
 
-        throw new CtlException(ExitCode.Error, "");
+        throw CtlException.Failure("");
     }
 
     private static void Complain(Invocation call, string text)
@@ -277,7 +277,9 @@ internal sealed record WatchArguments(WatchCreateRequest Request, IReadOnlyList<
             throw CtlException.BadArguments("bad number of arguments");
         var rangeEnd = own.Count == 2 ? own[1] : "";
         var conflict =
-            own.Count == 2 && line.Value(WatchCommand.PrefixFlag) ? "`range_end` and `--prefix` are mutually exclusive" : null;
+            own.Count == 2 && line.Value(WatchCommand.PrefixFlag)
+                ? "`range_end` and `--prefix` are mutually exclusive"
+                : null;
         var keys = KeyArguments.Of(
             GoText.ToBytes(own[0]),
             GoText.ToBytes(rangeEnd),

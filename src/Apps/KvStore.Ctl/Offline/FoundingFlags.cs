@@ -50,8 +50,7 @@ internal static class FoundingFlags
         var replicas = ReplicasIn(flags[ReadReplicas], self);
         AddReplicas(cluster, replicas);
         if (!cluster.TryGetValue(self, out var own))
-            throw new CtlException(
-                ExitCode.Error,
+            throw CtlException.Failure(
                 $"couldn't find local name {GoText.Quote(self)} in the initial cluster configuration"
                     + (replicas.Count > 0 ? " or in --read-replicas" : "")
                     + (flags.HasEnvironmentFile ? "; if it is a read replica, give all members --read-replicas" : "")
@@ -116,7 +115,7 @@ internal static class FoundingFlags
     private static SortedDictionary<string, List<string>> ReplicasIn(string list, string self)
     {
         if (Flag.Split(list).FirstOrDefault(static entry => entry.Split('=', 2) is not [[_, ..], _]) is { } unnamed)
-            throw new CtlException(ExitCode.Error, $"--read-replicas: {GoText.Quote(unnamed)} is not NAME=URL");
+            throw CtlException.Failure($"--read-replicas: {GoText.Quote(unnamed)} is not NAME=URL");
         try
         {
             return MembersIn(list, self);
@@ -150,16 +149,14 @@ internal static class FoundingFlags
         var missing = own.Except(advertised).Select(url => $"{self}={url}").ToList();
         if (missing.Count > 0)
         {
-            throw new CtlException(
-                ExitCode.Error,
+            throw CtlException.Failure(
                 $"{flag} has {string.Join(',', missing)} but missing from --initial-advertise-peer-urls={string.Join(',', advertised)} ({Unequal(advertised, own)})"
             );
         }
 
         if (advertised.Find(url => !own.Contains(url)) is { } extra)
         {
-            throw new CtlException(
-                ExitCode.Error,
+            throw CtlException.Failure(
                 $"--initial-advertise-peer-urls has {extra} but missing from {flag}={string.Join(',', advertised.Select(url => $"{self}={url}"))}"
             );
         }
@@ -183,10 +180,7 @@ internal static class FoundingFlags
         var all = cluster.Values.SelectMany(static urls => urls).ToList();
         var ofReplicas = replicas.Values.SelectMany(static urls => urls);
         if (ofReplicas.FirstOrDefault(url => all.IndexOf(url) != all.LastIndexOf(url)) is { } shared)
-            throw new CtlException(
-                ExitCode.Error,
-                $"--read-replicas has the duplicate url {shared}; each member needs its own"
-            );
+            throw CtlException.Failure($"--read-replicas has the duplicate url {shared}; each member needs its own");
     }
 
     private static void CheckDistinct(SortedDictionary<string, List<string>> cluster)
@@ -195,7 +189,7 @@ internal static class FoundingFlags
         if (cluster.Values.SelectMany(urls => urls).All(seen.Add))
             return;
         var all = cluster.SelectMany(entry => entry.Value.Select(url => $"{entry.Key}={url}"));
-        throw new CtlException(ExitCode.Error, $"initial cluster {string.Join(',', all)} has duplicate url");
+        throw CtlException.Failure($"initial cluster {string.Join(',', all)} has duplicate url");
     }
 
     /// <summary>
@@ -208,6 +202,6 @@ internal static class FoundingFlags
         var isRead = isOwn
             ? MemberUrl.TryReadOwn(given, out var url, out var problem)
             : MemberUrl.TryRead(given, out url, out problem);
-        return isRead ? GoText.Of(url!.Text) : throw new CtlException(ExitCode.Error, GoText.Of(problem!));
+        return isRead ? GoText.Of(url!.Text) : throw CtlException.Failure(GoText.Of(problem!));
     }
 }

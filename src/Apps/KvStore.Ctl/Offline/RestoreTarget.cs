@@ -92,9 +92,9 @@ internal sealed class RestoreTarget
         var data = DataDirectory;
         var log = this[WalDirFlag];
         if (Path.Exists(GoText.ToUnicode(data)) && !IsEmptyDirectory(GoText.ToUnicode(data)))
-            throw new CtlException(ExitCode.Error, $"data-dir {GoText.Quote(data)} not empty or could not be read");
+            throw CtlException.Failure($"data-dir {GoText.Quote(data)} not empty or could not be read");
         return log.Length > 0 && Path.Exists(GoText.ToUnicode(log))
-            ? throw new CtlException(ExitCode.Error, $"wal-dir {GoText.Quote(log)} exists")
+            ? throw CtlException.Failure($"wal-dir {GoText.Quote(log)} exists")
             : Directories;
     }
 

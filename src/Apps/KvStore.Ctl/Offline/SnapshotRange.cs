@@ -59,16 +59,16 @@ internal sealed class SnapshotRange(SnapshotKeys keys, RangeRequest request, Sor
     public static T With<T>(Invocation call, RangeRequest request, Func<SnapshotRange, T> read)
     {
         if (request.Key.IsEmpty)
-            throw new CtlException(ExitCode.Error, EtcdErrors.EmptyKey.Text);
+            throw CtlException.Failure(EtcdErrors.EmptyKey.Text);
         var path = call.Value(FileFlag);
         return SnapshotReading.With(path, "open", (source, file) =>
         {
             file.Stopping = call.Stopping;
             var keys = call.Progress.While(() => Open(call, source, path), file.Progress);
             if (request.Revision > keys.Latest.Value)
-                throw new CtlException(ExitCode.Error, EtcdErrors.FutureRevision.Text);
+                throw CtlException.Failure(EtcdErrors.FutureRevision.Text);
             if (request.Revision > 0 && request.Revision < keys.Compacted.Value)
-                throw new CtlException(ExitCode.Error, EtcdErrors.Compacted.Text);
+                throw CtlException.Failure(EtcdErrors.Compacted.Text);
             using var range = new SnapshotRange(keys, request, call.Environment.SortSpace);
             call.Progress.While(() => range.Sort(call.Stopping), file.Progress);
             return read(range);

@@ -30,12 +30,11 @@ internal static class SnapshotReading
         try
         {
             if (Directory.Exists(name))
-                throw new CtlException(
-                    ExitCode.Error,
+                throw CtlException.Failure(
                     $"{act} {path}: is a directory; give a snapshot's file, which `kvctl snapshot save` makes"
                 );
             if (!File.Exists(name))
-                throw new CtlException(ExitCode.Error, $"{act} {path}: no such file or directory");
+                throw CtlException.Failure($"{act} {path}: no such file or directory");
             using var file = new ReadOnlyFile(name);
             RefuseRemainsOfEtcd(file, name, path);
             try
@@ -45,19 +44,19 @@ internal static class SnapshotReading
             catch (StorageException unreadable)
                 when (unreadable.Failure == StorageFailure.Corrupt && AlteredSnapshot.CauseOf(file) is { } cause)
             {
-                throw new CtlException(ExitCode.Error, $"{path} {cause}");
+                throw CtlException.Failure($"{path} {cause}");
             }
         }
         catch (StorageException failed)
         {
-            throw new CtlException(ExitCode.Error, GoText.Of(failed.Message));
+            throw CtlException.Failure(GoText.Of(failed.Message));
         }
         catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
         {
             // If the file is etcd's outdated database, locked by a running member, report that instead of the I/O
             // error.
             RefuseOutdatedDatabase(name, path);
-            throw new CtlException(ExitCode.Error, GoText.Of(failed.Message));
+            throw CtlException.Failure(GoText.Of(failed.Message));
         }
     }
 
@@ -83,8 +82,7 @@ internal static class SnapshotReading
     private static void RefuseRemainsOfEtcd(ReadOnlyFile file, string name, string path)
     {
         if (EtcdRemains.IsNote(file))
-            throw new CtlException(
-                ExitCode.Error,
+            throw CtlException.Failure(
                 $"{path} has no data: it is the note that replaces etcd's member/snap/db after a takeover; {Remedy}"
             );
         RefuseOutdatedDatabase(name, path);
@@ -97,8 +95,7 @@ internal static class SnapshotReading
         if (
             EtcdRemains.IsOutdatedDatabase(new OsFileSystem(), Path.GetDirectoryName(target)!, Path.GetFileName(target))
         )
-            throw new CtlException(
-                ExitCode.Error,
+            throw CtlException.Failure(
                 $"{path} is outdated: it lacks all writes since the takeover from etcd; {Remedy}. To use the old data anyway, copy the file elsewhere"
             );
     }

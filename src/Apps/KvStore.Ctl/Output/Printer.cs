@@ -131,7 +131,7 @@ internal static class TxnPart
                 break;
             default:
                 // kvctl cannot send nested transactions, so there is never an answer to one.
-                throw new CtlException(ExitCode.Error, $"unexpected response {response.ResponseCase}");
+                throw CtlException.Failure($"unexpected response {response.ResponseCase}");
         }
     }
 }

@@ -132,7 +132,7 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
     private static string SnapshotPath(ParseResult flags)
     {
         if (RestoreTarget.Flags.FirstOrDefault(flags.IsGiven) is { } other)
-            throw CtlException.BadArguments($"--to-snapshot and {other} cannot be set at the same time, choose one");
+            throw CtlException.Conflict("--to-snapshot", other.Name);
         var given = flags.Value(ToSnapshotFlag);
         if (given.Length == 0)
             throw CtlException.BadArguments("--to-snapshot needs the name of a file");
@@ -140,13 +140,10 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
         if (OutputFiles.IsStream(path))
             return path;
         if (Path.Exists(path))
-            throw new CtlException(
-                ExitCode.Error,
-                $"{GoText.Quote(given)} exists; choose another name for the snapshot"
-            );
+            throw CtlException.Failure($"{GoText.Quote(given)} exists; choose another name for the snapshot");
         return Directory.Exists(Path.GetDirectoryName(path))
             ? path
-            : throw new CtlException(ExitCode.Error, $"open {given}: no such file or directory");
+            : throw CtlException.Failure($"open {given}: no such file or directory");
     }
 
     private static RocksOrderedStoreProvider Stores() => new(new RocksStoreOptions());

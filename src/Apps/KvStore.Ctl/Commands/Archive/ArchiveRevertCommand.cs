@@ -106,8 +106,7 @@ internal sealed class ArchiveRevertCommand(Invocation call, ValueDisplay? displa
         // end and that time, which exist only in the cluster.
         if (isAfterEnd && command._keysToWrite > 0)
         {
-            throw new CtlException(
-                ExitCode.Error,
+            throw CtlException.Failure(
                 $"the archive ends before that time, at {at}, and lacks later changes of these keys; "
                     + (
                         flags.IsGiven(OpenedArchive.HistoryFlag)
@@ -246,8 +245,7 @@ internal sealed class ArchiveRevertCommand(Invocation call, ValueDisplay? displa
         }
         catch (GrpcException failed)
         {
-            throw new CtlException(
-                ExitCode.Error,
+            throw CtlException.Failure(
                 $"{ErrorText.Of(failed)}, in the transaction from {PlanReport.Quote(writer.Current!)} on; {HowFar()}"
                     + (
                         failed.IsTransient()
@@ -296,7 +294,7 @@ internal sealed class ArchiveRevertCommand(Invocation call, ValueDisplay? displa
         }
 
         if (causes.Count > 0)
-            throw new CtlException(ExitCode.Error, $"{HowFar()}; {string.Join("; ", causes)}");
+            throw CtlException.Failure($"{HowFar()}; {string.Join("; ", causes)}");
     }
 
     private string HowFar() => FormattableString.Invariant($"reverted {_report.Written} of {_keysToWrite} keys");

@@ -67,8 +67,7 @@ internal static class ArchiveVerifyCommand
         }
 
         if (results.FindAll(static result => result.Found.Faults.Count > 0) is [_, ..] faulty)
-            throw new CtlException(
-                ExitCode.Error,
+            throw CtlException.Failure(
                 $"not all moments of history {string.Join(", ", faulty.Select(static result => result.Name))} can be restored"
             );
     }

@@ -135,7 +135,7 @@ internal sealed class OpenedArchive : IDisposable
         }
         catch (Exception failed) when (failed is ArchiveException or StorageException)
         {
-            throw new CtlException(ExitCode.Error, GoText.Of(failed.Message));
+            throw CtlException.Failure( GoText.Of(failed.Message));
         }
     }
 
@@ -155,9 +155,7 @@ internal sealed class OpenedArchive : IDisposable
     {
         var given = Array.FindAll(MomentFlags, _call.IsGiven);
         if (given.Length > 1)
-            throw CtlException.BadArguments(
-                $"{string.Join<Flag>(" and ", given)} cannot be set at the same time, choose one"
-            );
+            throw CtlException.Conflict([.. given.Select(static flag => flag.Name)]);
         if (Array.Find([AtFlag, ToTimeFlag], _call.IsGiven) is { } time)
             return new ArchiveMoment.AtTime(TimeOf(time));
         if (Array.Find([RevFlag, ToRevisionFlag], _call.IsGiven) is { } revision)

@@ -83,8 +83,7 @@ internal static class BenchKubernetesCommand
         }
         catch (GrpcException full) when (full.Status.Message == EtcdErrors.NoSpace.Text)
         {
-            throw new CtlException(
-                ExitCode.Error,
+            throw CtlException.Failure(
                 $"{full.Status.Message}; run `kvctl alarm disarm`, and raise --quota-backend-bytes to twice the {Amounts.Bytes(plan.Model.StoredBytes)} of this size"
             );
         }
@@ -97,7 +96,7 @@ internal static class BenchKubernetesCommand
             isJson ? JsonSerializer.Serialize(result, BenchJson.Default.KubernetesResult) + "\n" : TextOf(result)
         );
         if (!result.Passed || !isClean)
-            throw new CtlException(ExitCode.Error, "");
+            throw CtlException.Failure("");
     }
 
     /// <summary>The plan without connections, so that wrong flags are reported before any call.</summary>

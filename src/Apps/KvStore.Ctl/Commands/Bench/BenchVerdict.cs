@@ -60,6 +60,6 @@ internal static class BenchVerdict
     {
         if (result.Failures.Count > 0)
             text += $" ({GoText.Of(result.Failures.MaxBy(static failure => failure.Value).Key)})";
-        return new CtlException(ExitCode.Error, $"{result.Workload}: {text}");
+        return CtlException.Failure($"{result.Workload}: {text}");
     }
 }

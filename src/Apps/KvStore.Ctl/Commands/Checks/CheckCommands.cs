@@ -86,7 +86,7 @@ internal static class CheckCommands
         var (lines, passed) = PerfVerdict.Of(found, load.PutsPerSecond);
         call.Output.Write(string.Concat(lines.Select(line => line + "\n")));
         if (!passed)
-            throw new CtlException(ExitCode.Error, "");
+            throw CtlException.Failure("");
     }
 
     internal static async Task DatascaleAsync(Invocation call, DatascaleLoad load)
@@ -127,7 +127,7 @@ internal static class CheckCommands
         if (found.Failures.Count > 0)
         {
             call.Output.Write(string.Concat(PerfVerdict.ErrorsOf(found).Select(line => line + "\n")));
-            throw new CtlException(ExitCode.Error, "");
+            throw CtlException.Failure("");
         }
 
         call.Output.Write(
@@ -143,7 +143,7 @@ internal static class CheckCommands
         if (await cluster.ResidentBytesAsync() is > 0 and var bytes)
             return bytes;
         call.Output.Write($"FAIL: Could not read process_resident_memory_bytes {when} the put operations.\n");
-        throw new CtlException(ExitCode.Error, "");
+        throw CtlException.Failure("");
     }
 
     /// <summary>

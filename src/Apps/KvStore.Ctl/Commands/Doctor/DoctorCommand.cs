@@ -12,7 +12,10 @@ internal static class DoctorCommand
             "compare the hashes of the keys also if the store is large; etcd delays writes meanwhile"
         );
     private static Flag<string[]> IgnoreFlag =>
-        Flag.TextList("--ignore", "", "names of findings to leave out, such as NoTls,NoAuthentication") with { Values = Array.ConvertAll(Ailment.All, static ailment => ailment.Name) };
+        Flag.TextList("--ignore", "", "names of findings to leave out, such as NoTls,NoAuthentication") with
+        {
+            Values = Array.ConvertAll(Ailment.All, static ailment => ailment.Name),
+        };
     private static Flag<TimeSpan> IntervalFlag =>
         Flag.Duration(
             "--interval",

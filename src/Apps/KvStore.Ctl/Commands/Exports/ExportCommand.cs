@@ -39,7 +39,7 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
         var flags = call.Line;
         call.RequireArguments(0, 1, "export command accepts one prefix, and prints the keys; --output names a file");
         if (flags.IsGiven(ArchiveFlag) && flags.IsGiven(SnapshotRange.FileFlag))
-            throw CtlException.BadArguments("--archive and --snapshot cannot be set at the same time, choose one");
+            throw CtlException.Conflict("--archive", "--snapshot");
         RequireSource(flags, ArchiveFlag, OpenedArchive.KeyFileFlag, AtFlag, OpenedArchive.HistoryFlag);
         RequireSource(flags, SnapshotRange.FileFlag, SnapshotRange.SkipHashCheckFlag);
         var prefix = GoText.ToBytes(call.Arguments.FirstOrDefault(""));
@@ -61,7 +61,9 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
         var target = FileNames.FollowLinks(path);
         // A mistyped device would become a regular file, which is gone after a reboot.
         if (Path.GetDirectoryName(Path.GetFullPath(target)) == "/dev")
-            throw CtlException.BadArguments($"--output needs the name of a regular file; {GoText.Of(path)} is no device");
+            throw CtlException.BadArguments(
+                $"--output needs the name of a regular file; {GoText.Of(path)} is no device"
+            );
         if (Path.GetDirectoryName(target) is { } folder && !Directory.Exists(folder))
             throw new DirectoryNotFoundException($"the folder of --output does not exist: {folder}");
         var snapshot = GoText.ToFilePath(call.Value(SnapshotRange.FileFlag));
@@ -157,8 +159,7 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
         catch (GrpcException refused)
             when ((_writer.Count > 0 || request.Revision <= 0) && refused.Status.Message == EtcdErrors.Compacted.Text)
         {
-            throw new CtlException(
-                ExitCode.Error,
+            throw CtlException.Failure(
                 "the revision was compacted during the export; try again, or export from a snapshot with --snapshot"
             );
         }

@@ -238,7 +238,7 @@ internal sealed class ImportCommand(Invocation call)
         if (_report.Names(PlannedAction.TooLarge) is { } large)
             causes.Add($"too large for a transaction: {large}; raise --max-request-bytes on the members and for kvctl");
         if (causes.Count > 0 && !_isDry)
-            throw new CtlException(ExitCode.Error, string.Join("; ", causes));
+            throw CtlException.Failure(string.Join("; ", causes));
         causes.ForEach(cause => call.Errors.Write(cause + "\n"));
     }
 }

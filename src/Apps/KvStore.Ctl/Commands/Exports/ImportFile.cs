@@ -74,7 +74,7 @@ internal sealed class ImportFile(Invocation call) : IDisposable
         }
         catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
         {
-            throw new CtlException(ExitCode.Error, OsErrorText.Of("open", path, failed));
+            throw CtlException.Failure(OsErrorText.Of("open", path, failed));
         }
     }
 

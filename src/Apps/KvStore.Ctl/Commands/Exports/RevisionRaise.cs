@@ -25,8 +25,7 @@ internal static class RevisionRaise
     public static async Task RunAsync(Invocation call, long current, long above, bool isDry)
     {
         if (above - current > WritesMax)
-            throw new CtlException(
-                ExitCode.Error,
+            throw CtlException.Failure(
                 $"the cluster is at revision {Rows.Number(current)}, and --above-revision adds at most {Rows.Number(WritesMax)}; "
                     + "stop the cluster's clients, take a new backup, and restore that with --bump-revision (an older backup would lose writes), "
                     + "or leave the flag out and restart all clients of the imported keys"

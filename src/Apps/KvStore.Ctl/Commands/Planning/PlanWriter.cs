@@ -135,7 +135,7 @@ internal sealed class PlanWriter(
 
         return quiet.Count < batch.Count && answer.Responses.Count == batch.Count
             ? quiet
-            : throw new CtlException(ExitCode.Error, "the cluster has refused a transaction, but shows no changed key");
+            : throw CtlException.Failure("the cluster has refused a transaction, but shows no changed key");
     }
 
     /// <summary>

@@ -46,7 +46,8 @@ internal static class CertCommands
                 Formats = Formats.Ignored,
                 NeedsCluster = false,
                 NeedsSystemAuthorities = static _ => false,
-                Completes = [Names.CertificateHolders], Run = Outcome.Of(Renew),
+                Completes = [Names.CertificateHolders],
+                Run = Outcome.Of(Renew),
             },
         };
 

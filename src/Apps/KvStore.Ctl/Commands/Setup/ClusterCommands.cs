@@ -19,7 +19,11 @@ internal static class ClusterCommands
         Flag.Text(
             "--replace",
             "",
-            "The name of a member that is removed when the new one has caught up; with --offline, at once") with { Completes = Names.FolderMembers };
+            "The name of a member that is removed when the new one has caught up; with --offline, at once"
+        ) with
+        {
+            Completes = Names.FolderMembers,
+        };
 
     public static CommandGroup Group { get; } =
         new("cluster", "Makes the files for a secure cluster, and for further members (KvStore only)")
@@ -61,7 +65,8 @@ internal static class ClusterCommands
                 Example = "member4",
                 Flags = () => [ClusterFolder.Flag, OfflineFlag, Outcome.DryRun],
                 Formats = Formats.Ignored,
-                Completes = [Names.FolderMembers], Run = static call => Outcome.ReportAsync(call, () => RemoveAsync(call)),
+                Completes = [Names.FolderMembers],
+                Run = static call => Outcome.ReportAsync(call, () => RemoveAsync(call)),
             },
         };
 

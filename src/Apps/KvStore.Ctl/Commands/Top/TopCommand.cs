@@ -73,8 +73,7 @@ internal static class TopCommand
             .Select(static member => TopText.Escaped(member.Name))
             .ToList();
         if (missing.Count > 0)
-            throw new CtlException(
-                ExitCode.Error,
+            throw CtlException.Failure(
                 GoText.Of($"the figures are incomplete: no report from {string.Join(", ", missing)}")
             );
     }

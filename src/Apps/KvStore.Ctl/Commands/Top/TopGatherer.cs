@@ -45,10 +45,7 @@ internal sealed class TopGatherer(Invocation call) : IDisposable
         );
         cancellationToken.ThrowIfCancellationRequested();
         if (members.All(static member => member.Answer is null))
-            throw new CtlException(
-                ExitCode.Error,
-                "the endpoint was removed from its cluster; give the endpoint of a member"
-            );
+            throw CtlException.Failure("the endpoint was removed from its cluster; give the endpoint of a member");
         var report = new TopReport(query, call.Environment.Time.GetUtcNow(), members, _previous);
         _previous = report;
         return report;
@@ -83,10 +80,7 @@ internal sealed class TopGatherer(Invocation call) : IDisposable
             found = found with
             {
                 Answer = null,
-                Failure = new CtlException(
-                    ExitCode.Error,
-                    "another member answers at its URL; add its own address to --endpoints"
-                ),
+                Failure = CtlException.Failure("another member answers at its URL; add its own address to --endpoints"),
             };
         return found with { Id = member.ID, Name = member.Name };
     }
@@ -100,10 +94,7 @@ internal sealed class TopGatherer(Invocation call) : IDisposable
     {
         if (urls.Length > 0)
             return await AskAsync(urls, request, cancellationToken);
-        var failure = new CtlException(
-            ExitCode.Error,
-            MemberAddresses.NoneWithTls + "; add its address to --endpoints"
-        );
+        var failure = CtlException.Failure(MemberAddresses.NoneWithTls + "; add its address to --endpoints");
         return new TopMember(string.Join(',', member.ClientURLs)) { Failure = failure };
     }
 

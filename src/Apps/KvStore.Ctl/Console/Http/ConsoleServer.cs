@@ -91,8 +91,7 @@ internal sealed class ConsoleServer : IDisposable
             {
                 listener.Close();
                 if (port != 0 || attempt == PortAttemptsMax)
-                    throw new CtlException(
-                        ExitCode.Error,
+                    throw CtlException.Failure(
                         $"cannot listen on 127.0.0.1:{port} ({GoText.Of(failed.Message)}); choose another --port"
                     );
             }
