@@ -30,11 +30,11 @@ internal sealed class ArchiveLogCommand(Invocation call, bool isJson, List<ByteS
             Run = RunAsync,
         };
 
-    private static Task RunAsync(Invocation call)
+    private static async Task RunAsync(Invocation call)
     {
         var command = new ArchiveLogCommand(call, call.WantsJson, ArchivedKeys.Prefixes(call.Line, PrefixFlag));
         // On a terminal, the progress line would mix with the output.
-        return OpenedArchive.WithAsync(call, 1, command.Print, showsProgress: !call.Environment.PrintsToTerminal);
+        await OpenedArchive.WithAsync(call, 1, command.Print, showsProgress: !call.Environment.PrintsToTerminal);
     }
 
     private bool Print(OpenedArchive archive)
