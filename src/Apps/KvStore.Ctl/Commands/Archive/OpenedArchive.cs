@@ -135,7 +135,7 @@ internal sealed class OpenedArchive : IDisposable
         }
         catch (Exception failed) when (failed is ArchiveException or StorageException)
         {
-            throw CtlException.Failure( GoText.Of(failed.Message));
+            throw CtlException.Failure(GoText.Of(failed.Message));
         }
     }
 
