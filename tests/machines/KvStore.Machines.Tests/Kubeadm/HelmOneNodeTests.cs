@@ -123,7 +123,8 @@ public sealed class HelmOneNodeTests : IAsyncDisposable
 
     private async Task<string> FollowAdviceAsync(string pod, string reason, string command)
     {
-        await _cluster.UntilAsync($"kubectl logs {pod} | grep '{reason}.*stays fenced' > refusal");
+        // The line about the last run may quote the refusal first, but has no advice.
+        await _cluster.UntilAsync($"kubectl logs {pod} | grep '{reason}.*stays fenced.*\"advice\"' > refusal");
         var advice = await ShellAsync("jq -r .advice refusal");
         var line = advice.Split('`').First(part => part.EndsWith($"members.sh {command}", StringComparison.Ordinal));
         return await ShellAsync($"{line} 2>&1");
