@@ -29,7 +29,10 @@ public sealed class FlagContractTests : IDisposable
     public void Flag_OfEtcd_IsTakenFromEveryPlaceThatEtcdTakesItFrom(string name, string byDefault, string key)
     {
         var flag = ServerOptions.Flags.Find(name);
-        (flag?.Name, flag?.Default).Should().Be((name, byDefault));
+        // KvStore flushes its store less often than etcd writes a snapshot, and its help shows the number that applies.
+        var shown =
+            name == "snapshot-count" ? $"{new Node.NodeOptions { DataDirectory = "" }.FlushAfterEntries}" : byDefault;
+        (flag?.Name, flag?.Default).Should().Be((name, shown));
         var value = ValueFor(flag!);
         ServerCommandLine.Read([$"--{name}={value}"]).Values[name].Should().Be(value);
         if (flag!.Effect != FlagEffect.Refused && name != "config-file")

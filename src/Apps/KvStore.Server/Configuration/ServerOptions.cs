@@ -45,13 +45,13 @@ internal sealed record ServerOptions(Settings Settings)
     /// <summary>Null: the log is inside the data directory.</summary>
     public required string? WalDirectory { get; init; }
 
-    public static readonly ServerFlag<ulong> SnapshotCountFlag = _limits.Uint("snapshot-count", "10000", "Flush the store after this many applied entries, so that old log files can be deleted. Entries of --snapshot-catchup-entries are kept. KvStore's default is 100000; the value shown is etcd's.");
+    public static readonly ServerFlag<ulong> SnapshotCountFlag = _limits.Uint("snapshot-count", "100000", "Flush the store after this many applied entries, so that old log files can be deleted. Entries of --snapshot-catchup-entries are kept.");
     /// <summary>
     /// The store is flushed after this many applied entries (--snapshot-count). Null: the node's default.
     /// </summary>
     public required ulong? SnapshotCount { get; init; }
 
-    public static readonly ServerFlag<ulong> SnapshotCatchupEntriesFlag = _limits.Uint("snapshot-catchup-entries", "5000", "How many applied log entries to keep for members that were away. A member that misses more gets the whole store, and then all later entries. The value shown is etcd's. By default, KvStore keeps the entries that a member lacks while they are smaller than a snapshot. Either way, the log leaves half of the spare disk space free.");
+    public static readonly ServerFlag<ulong> SnapshotCatchupEntriesFlag = _limits.Uint("snapshot-catchup-entries", "5000", "How many applied log entries to keep for members that were away. A member that misses more gets the whole store, and then all later entries. Unless this is set, a cluster of several members keeps the entries that a member lacks while they are smaller than a snapshot. Either way, the log leaves half of the spare disk space free.");
     /// <summary>
     /// How many applied log entries are kept for members that lag. Null: the node's default limits apply.
     /// </summary>
