@@ -41,6 +41,12 @@ public sealed record ApiOptions
     /// <summary>Null unless the member has an archive.</summary>
     public Func<Protocol.Archives.ArchiveStatus>? ArchiveStatus { get; init; }
 
+    /// <summary>True if the member has no archive, but had one before this start.</summary>
+    public bool HadArchive { get; init; }
+
+    /// <summary>The member's values of the settings that all members need alike, for Status.</summary>
+    public IReadOnlyList<Protocol.Settings.SharedSetting> SharedSettings { get; init; } = [];
+
     /// <summary>How often the member has replaced a damaged store in the last week.</summary>
     public Func<int> RecentRepairs { get; init; } = static () => 0;
 

@@ -43,15 +43,18 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
     /// Deletes the on-disk queue of changes awaiting upload, for a member that now runs without an archive: no later
     /// change would follow on from the queued ones. The member must hold its directory locks.
     /// </summary>
-    public static void RemoveQueue(ServerOptions options, PinnedFileSystem files, ILogger logger)
+    /// <returns>Whether there was a queue, which shows that the member had an archive before this start.</returns>
+    public static bool RemoveQueue(ServerOptions options, PinnedFileSystem files, ILogger logger)
     {
         var queue = QueueDirectory.Of(files, NodeSetup.AsGiven(options));
+        var hadQueue = queue.Files.Exists(queue.Path);
         queue.Files.DeleteDirectory(queue.Path);
         foreach (var path in queue.InheritedPaths())
             logger.Warn(
                 "changes from before a recovery or restore may still wait for the archive; set --archive-url to upload them, or delete their directory",
                 ("directory", path)
             );
+        return hadQueue;
     }
 
     /// <summary>Without an archive, the metrics have no samples: a lag of 0 would say that all is well.</summary>

@@ -307,10 +307,8 @@ internal sealed class KvServer : IAsyncDisposable
         var gate = NodeSetup.OpenGate(_parts, node, _takeover, Logger);
         _peers = new PeerEndpoint(_parts, node, gate, _stopping.Token);
         var network = _peers.Network;
-        if (_archive is null)
-            MemberArchive.RemoveQueue(Options, _parts.Files, Logger);
-        else
-            _archive.Start(node, network, _parts.Jobs, Options.DataDirectory);
+        var hadArchive = _archive is null && MemberArchive.RemoveQueue(Options, _parts.Files, Logger);
+        _archive?.Start(node, network, _parts.Jobs, Options.DataDirectory);
         ArchiveQuestions.Handle(network, _archive is null ? null : _archive.Answer);
         _parts.Metrics.Network = network;
         _parts.Metrics.Peers.Rivals = gate.Rivals;
@@ -321,6 +319,7 @@ internal sealed class KvServer : IAsyncDisposable
             RecentRepairs = () => _parts.Repairs.Count,
             Audit = _audit?.Trail,
             ArchiveStatus = _archive is null ? null : _archive.Status,
+            HadArchive = hadArchive,
             SavedPeakBytes = PeakSizeFile.Read(_parts, node),
         };
         var ids = new RequestIds(node.Status.Self, Entropy.NextSeed());

@@ -107,6 +107,7 @@ internal sealed class ServerParts
                 ? null
                 : new() { LeaderPriority = (uint)options.LeaderPriority, Zone = options.Zone },
             Machine = options.Machine,
+            SharedSettings = SharedSettings.Of(options, Environment.GetEnvironmentVariables().Keys.Cast<string>()),
             Events = ServiceLog.Events(logger, TimeProvider.System),
             Refusals = refusals,
             TickInterval = options.HeartbeatInterval,

@@ -27,7 +27,8 @@ internal sealed class MaintenanceService(
 
     public override async Task<StatusResponse> Status(StatusRequest request, ServerCallContext context)
     {
-        (await calls.Identity.CheckKnownAsync(GrpcCall.Of(context)).ConfigureAwait(false)).ThrowIfRefused();
+        var caller = await calls.Identity.IdentifyAsync(GrpcCall.Of(context)).ConfigureAwait(false);
+        caller.CheckKnown().ThrowIfRefused();
         var status = node.Status;
         var size = quota.Size.Observe();
         var response = new StatusResponse
@@ -59,6 +60,10 @@ internal sealed class MaintenanceService(
         response.CatchingUp.Add(conditions.CatchUps.Select(CatchUpLine.Of));
         response.Conditions = request.WithConditions ? conditions : null;
         response.Machine = request.WithConditions ? options.Machine : "";
+        response.HadArchive = request.WithConditions && options.HadArchive;
+        // The settings name the archive's place and the files with keys, which are no business of applications.
+        if (request.WithConditions && caller.CheckRoot() is null)
+            response.SharedSettings.Add(options.SharedSettings);
         return response;
     }
 
