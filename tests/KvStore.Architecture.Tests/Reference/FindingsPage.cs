@@ -1,5 +1,6 @@
 using System.Collections;
 using KvStore.Ctl;
+using KvStore.Server;
 using static KvStore.Architecture.Tests.Figures;
 
 namespace KvStore.Architecture.Tests;
@@ -89,11 +90,15 @@ internal static class FindingsPage
         [Ailment.ArchiveBehind] = (
             Critical,
             $"The archive lags by more than {Time(Of("HealthChecks.ArchiveLagSecondsMax"))}. "
-                + $"A lag of {Time(Of("HealthChecks.ArchiveRetrySeconds"))} with a known cause is a warning."
+                + $"A lag of {Time(Of("HealthChecks.ArchiveRetrySeconds"))} with a known cause is a warning, also on a member that does not write it."
         ),
         [Ailment.ArchiveHasGap] = (
             Warning,
             $"A member has left or found a gap in the archive since its start. This becomes a notice {Time(Of("HealthChecks._recentGapAge"))} after that start."
+        ),
+        [Ailment.ArchiveStopped] = (
+            Warning,
+            "No member that answers has an archive, but `KVCTL_ARCHIVE_URL` names one. Without that variable, this is a notice if a member had an archive before its last start."
         ),
         [Ailment.AuditTrailBehind] = (Critical, "The audit log cannot be written, or is too slow."),
         [Ailment.ClientMemoryLow] = (
@@ -142,6 +147,11 @@ internal static class FindingsPage
             "Several voting members have the same `--machine`, which the Helm chart sets to the node's name."
         ),
         [Ailment.MixedReleases] = (Warning, "The members run different releases."),
+        [Ailment.SettingsDiffer] = (
+            Warning,
+            $"The members, except read replicas, differ in one of these: {SharedFlags()}. Paths of files may differ. "
+                + "etcd and earlier releases show only their quota and whether they have an archive, as all members do to a user without the role root."
+        ),
         [Ailment.TokensRefused] = (
             Warning,
             "A member refuses the token of another one. Doctor tries this if you give it a password."
@@ -177,6 +187,18 @@ internal static class FindingsPage
             )
         );
         return page.MadeFrom("Ailment.cs, the checks beside it, and FindingsPage.cs");
+    }
+
+    private static string SharedFlags()
+    {
+        var defaults = Settings.Join(ServerCommandLine.Read([]), new Dictionary<string, string>());
+        var variables = SharedSettings
+            .Of(ServerOptionsReader.Read(defaults), [])
+            .Select(static shared => shared.Variable);
+        var flags = variables.Select(static variable =>
+            ServerOptions.Flags.All.Single(flag => flag.Variable == variable)
+        );
+        return string.Join(", ", flags.Select(static flag => MarkdownPage.Code("--" + flag.Name)));
     }
 
     private static object Of(string constant) => Constant("Ctl." + constant);

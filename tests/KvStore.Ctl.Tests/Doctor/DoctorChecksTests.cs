@@ -402,6 +402,27 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
     }
 
     [Theory]
+    [InlineData("", false, "MemberNotStarted", "take it out with `kvctl cluster remove NAME`")]
+    [InlineData("m1", false, "MemberDown", "is lost, run `kvctl cluster remove m1`")]
+    [InlineData("m1", true, "MemberDown", "`kvctl cluster add NAME=HOST --read-replica`")]
+    public void Learner_OfThePackage_IsRemovedWithTheFolder(string name, bool isReplica, string finding, string advice)
+    {
+        var learner = new Member
+        {
+            ID = 1,
+            Name = name,
+            PeerURLs = { "https://127.0.0.1:1" },
+            IsLearner = true,
+            IsReadReplica = isReplica,
+        };
+        learner.ClientURLs.Add(name.Length > 0 ? learner.PeerURLs : []);
+        var page = new MetricsPage($"{SecurityChecks.Expirations}{{file=\"/etc/kvstore/certs/m2.crt\"}} 9e9\n{_page}");
+        var witness = Listed(2, isUp: true) with { Reading = Sound(2) with { Metrics = page } };
+        var diagnosis = JudgeListed(new ExaminedMember(learner, Reading: null), witness, Listed(3, isUp: true));
+        AdviceOf(diagnosis, finding).Should().Contain(advice);
+    }
+
+    [Theory]
     [InlineData(20e9, 3e9, 3e9, 60, "")]
     [InlineData(20e9, 2.9e9, 2.9e9, 60, "Warning DiskLow")]
     [InlineData(20e9, 1e8, 1e8, 60, "Critical DiskLow")]
@@ -642,7 +663,7 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
             new ExaminedCluster(
                 _now,
                 [
-                    .. new[] { first, Sound(2), Sound(3) }.Select(static reading => new ExaminedMember(
+                    .. new[] { first, Beside(first, 2), Beside(first, 3) }.Select(static reading => new ExaminedMember(
                         new Member { ID = reading.Id!.Value, Name = $"m{reading.Id}" },
                         reading
                     )),
@@ -651,6 +672,14 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
             ),
             ignored: []
         );
+
+    /// <summary>A sound member that has an archive if the first member has one.</summary>
+    private MemberReading Beside(MemberReading first, ulong id)
+    {
+        var reading = Sound(id);
+        reading.Status!.Archive = first.Status?.Archive is null ? null : new ArchiveStatus();
+        return reading;
+    }
 
     private MemberReading Sound(ulong id) =>
         new(EndpointName.Parse("https://127.0.0.1:1"))

@@ -38,6 +38,7 @@ internal sealed record Ailment(string Name)
     public static readonly Ailment CertificateExpires = new(nameof(CertificateExpires));
     public static readonly Ailment ArchiveBehind = new(nameof(ArchiveBehind));
     public static readonly Ailment ArchiveHasGap = new(nameof(ArchiveHasGap));
+    public static readonly Ailment ArchiveStopped = new(nameof(ArchiveStopped));
     public static readonly Ailment AuditTrailBehind = new(nameof(AuditTrailBehind));
     public static readonly Ailment ClientMemoryLow = new(nameof(ClientMemoryLow));
     public static readonly Ailment FileDescriptorsLow = new(nameof(FileDescriptorsLow));
@@ -53,6 +54,7 @@ internal sealed record Ailment(string Name)
     public static readonly Ailment ZoneHasMajority = new(nameof(ZoneHasMajority));
     public static readonly Ailment VotersShareMachine = new(nameof(VotersShareMachine));
     public static readonly Ailment MixedReleases = new(nameof(MixedReleases));
+    public static readonly Ailment SettingsDiffer = new(nameof(SettingsDiffer));
     public static readonly Ailment TokensRefused = new(nameof(TokensRefused));
     public static readonly Ailment WatchersSlow = new(nameof(WatchersSlow));
     public static readonly Ailment NoTls = new(nameof(NoTls));
@@ -87,6 +89,7 @@ internal sealed record Ailment(string Name)
         CertificateExpires,
         ArchiveBehind,
         ArchiveHasGap,
+        ArchiveStopped,
         AuditTrailBehind,
         ClientMemoryLow,
         FileDescriptorsLow,
@@ -102,6 +105,7 @@ internal sealed record Ailment(string Name)
         ZoneHasMajority,
         VotersShareMachine,
         MixedReleases,
+        SettingsDiffer,
         TokensRefused,
         WatchersSlow,
         NoTls,

@@ -31,6 +31,7 @@ internal static class Doctor
             .. DiskLoadChecks.Of(cluster),
             .. QueueChecks.Of(cluster),
             .. SecurityChecks.Of(cluster),
+            .. SettingsChecks.Of(cluster),
         ];
         var findings = SplitChecks
             .WithSafeAdvice(cluster, symptoms)
@@ -125,7 +126,7 @@ internal static class Doctor
     {
         var ofMembers =
             from reading in cluster.Readings
-            from subject in Unchecked(reading)
+            from subject in Unchecked(reading).Concat(SettingsChecks.Unchecked(cluster, reading))
             group cluster.NameOf(reading) by subject into alike
             select $"{alike.Key.What} of {string.Join(", ", alike)} ({alike.Key.Why})";
         var isAuthUnknown = cluster.Readings.Any() && cluster.Readings.All(static reading => reading.HasUsers is null);

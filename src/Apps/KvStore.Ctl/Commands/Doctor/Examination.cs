@@ -86,7 +86,11 @@ internal sealed class Examination(Invocation call, KvClientOptions options) : ID
                 : hashes
         );
         stopping.ThrowIfCancellationRequested();
-        return Facts() with { OwnCertificates = [.. OwnCertificates(call.ClientOptions.Tls)] };
+        return Facts() with
+        {
+            OwnCertificates = [.. OwnCertificates(call.ClientOptions.Tls)],
+            ExpectsArchive = call.Environment.Variables.GetValueOrDefault(ArchiveVariables.Url, "") != "",
+        };
     }
 
     /// <summary>The first two rounds.</summary>

@@ -21,6 +21,9 @@ internal sealed record ExaminedCluster(
     /// </summary>
     public IReadOnlyList<MemberReading> Compared { get; init; } = [];
 
+    /// <summary>Whether kvctl's environment names an archive.</summary>
+    public bool ExpectsArchive { get; init; }
+
     public Prescriptions Advice => new(this);
 
     /// <summary>

@@ -107,15 +107,16 @@ internal sealed record MemberReading(EndpointName Name)
     public double? UsedBytes => Status is { DbSizeInUse: > 0 } ? Status.DbSizeInUse : SizeBytes;
 
     /// <summary>
-    /// The storage quota in bytes. Null if there is none, or if it is not known. etcd has it in the status only since
-    /// 3.6.
+    /// The storage quota in bytes: negative if there is none, and zero if it is not known. etcd has it in the status
+    /// only since 3.6.
     /// </summary>
-    public double? QuotaBytes =>
-        (Status is { DbSizeQuota: not 0 } ? Status.DbSizeQuota : Metrics?.Value("etcd_server_quota_backend_bytes"))
-            is > 0
-                and var bytes
-            ? bytes
-            : null;
+    public long QuotaSetting =>
+        Status is { DbSizeQuota: not 0 }
+            ? Status.DbSizeQuota
+            : (long)(Metrics?.Value("etcd_server_quota_backend_bytes") ?? 0);
+
+    /// <summary>The storage quota in bytes. Null if there is none, or if it is not known.</summary>
+    public double? QuotaBytes => QuotaSetting > 0 ? QuotaSetting : null;
 
     /// <summary>
     /// The server's product and release, from its metrics; else null. The status cannot tell: KvStore reports an etcd

@@ -314,6 +314,21 @@ internal static class HealthChecks
                 "Repair the archive's store, its credentials or the key file. The members keep the changes on their disks, and `kvctl endpoint status` says for how long."
             );
         }
+        else
+        {
+            // The archive is up to date, but a member that cannot reach it would end that by becoming the leader.
+            var cutOff = archiving.Where(static reading =>
+                reading.Status!.Archive is { LagMs: > ArchiveRetrySeconds * 1000, Problem.Length: > 0 }
+            );
+            foreach (var reading in cutOff)
+                yield return new(
+                    Ailment.ArchiveBehind,
+                    Severity.Warning,
+                    cluster.NameOf(reading),
+                    $"could not write the archive if it led ({reading.Status!.Archive.Problem}).",
+                    "Give it the same access to the archive's store, credentials and key file as the other members."
+                );
+        }
 
         foreach (var reading in archiving.Where(static reading => reading.Status!.Archive.Gaps > 0))
         {

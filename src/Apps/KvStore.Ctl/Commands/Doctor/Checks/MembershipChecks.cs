@@ -146,7 +146,7 @@ internal static class MembershipChecks
                 name,
                 $"added with the peer URLs {string.Join(',', member.PeerURLs)}, but never started.",
                 HasMajority(cluster)
-                    ? $"{cluster.Advice.StartNew}, or take it out with `kvctl member remove {member.ID:x}`."
+                    ? $"{cluster.Advice.StartNew}, or {cluster.Advice.TakeOut(member)}"
                     : $"{cluster.Advice.StartNew}. Without a majority, it cannot be taken out. So if it can never run at these URLs, {cluster.Advice.Recover}"
             );
         }

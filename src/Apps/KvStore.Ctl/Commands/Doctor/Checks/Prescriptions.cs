@@ -115,10 +115,27 @@ internal sealed partial class Prescriptions
 
     public string CompactHourly => Set("--auto-compaction-retention", "1h");
 
+    public string StartArchive => Set("--archive-url", "URL");
+
+    public string AlignSettings =>
+        _installation switch
+        {
+            Installation.Chart => "Finish the upgrade of the chart, so that every pod restarts with its settings.",
+            Installation.Package =>
+                "Give all the same values with `kvctl member configure NAME=VALUE` on their machines, and restart one at a time.",
+            _ => "Give all the same values, and restart one at a time.",
+        };
+
     public string MoreMemory =>
         _installation == Installation.Chart
             ? "raise resources.limits.memory in the chart's values."
             : "give the member more memory.";
+
+    /// <summary>Advice for a member that has never started. Only the cluster's folder knows its name.</summary>
+    public string TakeOut(Member member) =>
+        _installation == Installation.Package
+            ? $"take it out with `kvctl cluster remove NAME`. Without the cluster's folder, use `kvctl member remove {member.ID:x}`."
+            : $"take it out with `kvctl member remove {member.ID:x}`.";
 
     /// <summary>Advice for a member whose data, and perhaps machine, is lost.</summary>
     public string Replace(Member member) =>
@@ -127,6 +144,7 @@ internal sealed partial class Prescriptions
             Installation.Chart => $"run `{_script} rejoin {Word(member.Name, "POD")}`.",
             Installation.Package when !member.IsLearner =>
                 $"run `kvctl cluster add NEW=HOST --replace {Word(member.Name, "OLD")}`. Without the cluster's folder, {AddAgain(member)}",
+            Installation.Package => Rejoin(member),
             _ => AddAgain(member),
         };
 
@@ -136,8 +154,9 @@ internal sealed partial class Prescriptions
         {
             Installation.Chart =>
                 $"run `kubectl -n {_namespace} delete pod/{Word(member.Name, "POD")} persistentvolumeclaim/data-{Word(member.Name, "POD")}`, and {Replace(member)}",
-            Installation.Package when !member.IsLearner =>
+            Installation.Package =>
                 $"run `kvctl cluster remove {Word(member.Name, "NAME")}`, and follow operate/members.md#on-the-same-machine in the manual. "
+                    + (member.IsReadReplica ? "Add it with `kvctl cluster add NAME=HOST --read-replica`. " : "")
                     + $"Without the cluster's folder, {AddAgain(member)}",
             _ => AddAgain(member),
         };

@@ -1,0 +1,65 @@
+namespace KvStore.Ctl;
+
+/// <summary>Checks that the members agree on the settings that all need alike, and still write their archive.</summary>
+internal static class SettingsChecks
+{
+    public static IEnumerable<Symptom> Of(ExaminedCluster cluster) =>
+        new[] { OfDifferences(cluster), OfStoppedArchive(cluster) }.OfType<Symptom>();
+
+    public static IEnumerable<(string What, string Why)> Unchecked(ExaminedCluster cluster, MemberReading reading)
+    {
+        var compared = Compared(cluster);
+        if (compared.Count > 1 && compared.Contains(reading) && reading.Status!.SharedSettings.Count == 0)
+            yield return (
+                "most settings",
+                reading.IsEtcd ? "etcd does not report them" : "not root, or an earlier release"
+            );
+    }
+
+    /// <summary>
+    /// The members whose settings are compared. A read replica is left out: it never leads, and cannot stop the others.
+    /// </summary>
+    private static List<MemberReading> Compared(ExaminedCluster cluster) =>
+        [.. cluster.Readings.Where(static reading => reading.Status is { IsReadReplica: false })];
+
+    private static Symptom? OfDifferences(ExaminedCluster cluster)
+    {
+        var reports = Compared(cluster)
+            .Select(reading => SettingsReport.Of(cluster.NameOf(reading), reading.Status!, reading.QuotaSetting));
+        var differing = ComparedSetting.Of(reports).FindAll(static setting => setting.Differs);
+        if (differing.Count == 0)
+            return null;
+        return new(
+            Ailment.SettingsDiffer,
+            Severity.Warning,
+            Member: null,
+            $"The members have different settings: {string.Join("; ", differing.Select(static setting => setting.Text))}.",
+            cluster.Advice.AlignSettings
+        );
+    }
+
+    /// <summary>
+    /// A cluster does not record that it should have an archive. Only kvctl's own environment says so, or a member that
+    /// had an archive before its last start. That member's operator may have ended the archive on purpose.
+    /// </summary>
+    private static Symptom? OfStoppedArchive(ExaminedCluster cluster)
+    {
+        var answered = cluster.Readings.Where(static reading => reading.Status is not null).ToList();
+        if (answered.Count == 0 || answered.Exists(static reading => reading.Status!.Archive is not null))
+            return null;
+        var former = answered.Where(static reading => reading.Status!.HadArchive).Select(cluster.NameOf).ToList();
+        if (!cluster.ExpectsArchive && former.Count == 0)
+            return null;
+        var evidence = cluster.ExpectsArchive
+            ? $"{ArchiveVariables.Url} names one"
+            : $"{string.Join(", ", former)} had one before the last start";
+        var ifMeant = cluster.ExpectsArchive ? $"unset {ArchiveVariables.Url}" : "ignore this until the next restart";
+        return new(
+            Ailment.ArchiveStopped,
+            cluster.ExpectsArchive ? Severity.Warning : Severity.Notice,
+            Member: null,
+            $"No member that answers writes an archive, but {evidence}.",
+            $"If that is meant, {ifMeant}. Otherwise {cluster.Advice.StartArchive}"
+        );
+    }
+}

@@ -1,0 +1,87 @@
+using KvStore.Platform.Linux;
+using KvStore.Primitives;
+using KvStore.Protocol.Settings;
+
+namespace KvStore.Ctl;
+
+/// <summary>One setting that all members need alike, with its value on each member that reports it.</summary>
+internal sealed class ComparedSetting
+{
+    private readonly List<(string Member, SharedSetting Setting)> _values;
+
+    private ComparedSetting(List<(string Member, SharedSetting Setting)> values)
+    {
+        // A member that hides its value is assumed to agree with the members that show a value.
+        if (values.Exists(static value => value.Setting.IsSet && !IsHidden(value.Setting)))
+            values.RemoveAll(static value => IsHidden(value.Setting));
+        _values = values;
+        Common = values.MaxBy(static value => value.Setting.IsSet).Setting;
+    }
+
+    /// <summary>The value for a new member, unless the setting <see cref="Differs"/>.</summary>
+    public SharedSetting Common { get; }
+
+    public string Variable => Common.Variable;
+
+    /// <summary>False if no member has set a value, even if their releases have different defaults.</summary>
+    public bool Differs => Common.IsSet && _values.Exists(value => value.Setting.Effect != Common.Effect);
+
+    /// <summary>True if the members agree on a value that is not the default, and show it.</summary>
+    public bool CanBeCopied => Common.IsSet && !Differs && !IsHidden(Common);
+
+    /// <summary>Such as "ETCD_MAX_TXN_OPS is 500 on m1, m2 and not set on m3".</summary>
+    public string Text
+    {
+        get
+        {
+            var sides = _values
+                .GroupBy(static value => Shown(value.Setting), static value => value.Member)
+                .Select(static side => $"{side.Key} on {string.Join(", ", side)}");
+            return $"{Variable} is {string.Join(" and ", sides)}";
+        }
+    }
+
+    /// <summary>Leaves out what would not be one line of an environment file, because a server sends it.</summary>
+    public static List<ComparedSetting> Of(IEnumerable<SettingsReport> reports) =>
+        [
+            .. reports
+                .SelectMany(static report => report.Settings.Select(setting => (report.Member, Setting: setting)))
+                .Where(static value => IsLine(value.Setting))
+                .GroupBy(static value => value.Setting.Variable)
+                .Select(static values => new ComparedSetting([.. values])),
+        ];
+
+    /// <summary>Whether a member with this value in its environment file would agree with the others.</summary>
+    public bool Accepts(string written)
+    {
+        if (written.Length == 0)
+            return !Common.IsSet;
+        return IsHidden(Common)
+            || IsSame(written, Common.Effect)
+            || _values.Exists(value => IsSame(written, value.Setting.Value));
+    }
+
+    /// <summary>An earlier release says that it has an archive, but not the archive's URL.</summary>
+    private static bool IsHidden(SharedSetting setting) => setting is { IsSet: true, Value: "" };
+
+    private static string Shown(SharedSetting setting) =>
+        !setting.IsSet ? "not set"
+        : IsHidden(setting) ? "set to an unknown value"
+        : setting.Value;
+
+    private static bool IsLine(SharedSetting setting) =>
+        EnvironmentFile.IsName(setting.Variable) && !setting.Value.Any(char.IsControl);
+
+    private bool IsSame(string one, string other)
+    {
+        if (one == other)
+            return true;
+        if (Variable.EndsWith("_BYTES", StringComparison.Ordinal))
+            return ByteSizes.TryParse(one, out var bytes, out _)
+                && ByteSizes.TryParse(other, out var otherBytes, out _)
+                && bytes == otherBytes;
+        return GoDuration.TryParse(one, out var time)
+            && GoDuration.TryParse(other, out var otherTime)
+            && time == otherTime;
+    }
+}

@@ -1,0 +1,45 @@
+using System.Globalization;
+using KvStore.Protocol.Etcd;
+using KvStore.Protocol.Settings;
+using KvStore.StateMachine;
+
+namespace KvStore.Ctl;
+
+/// <summary>
+/// What one member reports of the settings that all members need alike. The server has the list of these settings.
+/// `IsComplete` is false for etcd, for earlier releases and for a user other than root. The report then has only what
+/// every status shows: the quota, and whether there is an archive.
+/// </summary>
+internal sealed record SettingsReport(string Member, IReadOnlyList<SharedSetting> Settings, bool IsComplete)
+{
+    public const string ArchiveVariable = "ETCD_ARCHIVE_URL";
+
+    private const string QuotaVariable = "ETCD_QUOTA_BACKEND_BYTES";
+
+    /// <summary><paramref name="quotaBytes"/> is zero if it is not known, and negative if there is no quota.</summary>
+    public static SettingsReport Of(string member, StatusResponse status, long quotaBytes)
+    {
+        if (status.SharedSettings.Count > 0)
+            return new(member, status.SharedSettings, IsComplete: true);
+        var archive = new SharedSetting
+        {
+            Variable = ArchiveVariable,
+            IsSet = status.Archive is not null,
+            Effect = status.Archive is null ? "not set" : "set",
+        };
+        return new(member, quotaBytes == 0 ? [archive] : [QuotaOf(quotaBytes), archive], IsComplete: false);
+    }
+
+    private static SharedSetting QuotaOf(long bytes)
+    {
+        var isSet = bytes != Quota.DefaultBytes;
+        var effect = Math.Max(bytes, -1).ToString(CultureInfo.InvariantCulture);
+        return new SharedSetting
+        {
+            Variable = QuotaVariable,
+            Value = isSet ? effect : "0",
+            IsSet = isSet,
+            Effect = effect,
+        };
+    }
+}
