@@ -32,7 +32,7 @@ internal static class MemberReplaceCommand
         )
         {
             Example = "member3 https://10.0.0.4:2380 --name member4",
-            Flags = () => [NameFlag],
+            Flags = () => [NameFlag, RunningSettings.OwnSettings],
             Formats = Formats.All,
             Completes = [Names.Members],
             Run = RunAsync,
@@ -48,6 +48,7 @@ internal static class MemberReplaceCommand
         using var retrying = new RetryingClient(call, _retryTimeout);
         using var progress = new ReplacementProgress(call.Errors, call.ShowsProgress, call.Environment.Time);
         var isAsked = false;
+        IReadOnlyList<ComparedSetting>? settings = null;
         while (true)
         {
             var seen = await retrying.TryCallAsync(client => client.Cluster.ProgressAsync(call.Stopping));
@@ -62,12 +63,36 @@ internal static class MemberReplaceCommand
                     return;
                 }
 
-                isAsked = isAsked || await AskAsync(call, retrying, state, urls);
+                settings ??= await SettingsAsync(call, seen, state);
+                isAsked = isAsked || await AskAsync(call, retrying, state, urls, settings);
                 progress.Show(state);
             }
 
             await Task.Delay(_pollInterval, call.Stopping);
         }
+    }
+
+    /// <summary>
+    /// The running members' settings that the new member needs. Throws if the members disagree, unless the replacement
+    /// has begun.
+    /// </summary>
+    private static async Task<IReadOnlyList<ComparedSetting>> SettingsAsync(
+        Invocation call,
+        ProgressResponse seen,
+        ReplacementState state
+    )
+    {
+        if (call.Value(RunningSettings.OwnSettings) || state.Joining is { Member.Name.Length: > 0 })
+            return [];
+        var running = await RunningSettings.AskAsync(call, seen);
+        var differences = running.All.Where(static setting => setting.Differs).Select(static setting => setting.Text);
+        if (state.IsToBeAsked && differences.Any())
+            throw RunningSettings.Refusal(
+                differences,
+                $"Give all members the same values, or add {RunningSettings.OwnSettings.Name}"
+            );
+        running.Warn(call);
+        return [.. running.All.Where(static setting => setting.CanBeCopied)];
     }
 
     /// <summary>
@@ -78,7 +103,8 @@ internal static class MemberReplaceCommand
         Invocation call,
         RetryingClient retrying,
         ReplacementState state,
-        string[] urls
+        string[] urls,
+        IReadOnlyList<ComparedSetting> settings
     )
     {
         if (state.Replaced is not null && state.IsToBeAsked)
@@ -89,22 +115,29 @@ internal static class MemberReplaceCommand
                 is not { } joined
             )
                 return false;
-            Introduce(call, joined.Member, joined.Members);
+            Introduce(call, joined.Member, joined.Members, settings);
             return true;
         }
 
         if (state.Joining is { Member.Name.Length: 0 } unstarted)
-            Introduce(call, unstarted.Member, state.Members);
+            Introduce(call, unstarted.Member, state.Members, settings);
         return true;
     }
 
-    private static void Introduce(Invocation call, Member added, IReadOnlyList<Member> members)
+    private static void Introduce(
+        Invocation call,
+        Member added,
+        IReadOnlyList<Member> members,
+        IReadOnlyList<ComparedSetting> settings
+    )
     {
         if (call.Printer is not SimplePrinter)
             return;
         var name = call.Value(NameFlag) is { Length: > 0 } given ? given : $"member-{added.ID:x}";
         call.Output.Write($"Member {added.ID, 16:x} is added as a learner; start it with\n");
         MemberCommands.WriteEnvironment(call, name, call.Arguments[1], added.ID, members);
+        foreach (var setting in settings)
+            call.Output.Write($"{setting.Variable}={GoText.Quote(GoText.Of(setting.Common.Value))}\n");
         call.Output.Flush();
     }
 

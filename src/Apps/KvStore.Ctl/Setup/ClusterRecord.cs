@@ -17,6 +17,12 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
 
     private const string ShellFile = "kvctl.env";
 
+    /// <summary>
+    /// The settings in settings.env when the members last agreed with that file. They tell a line that the members have
+    /// outgrown from one that the operator has edited since.
+    /// </summary>
+    public OrderedDictionary<string, string> AgreedSettings { get; private init; } = new(StringComparer.Ordinal);
+
     /// <summary>All members, with the read replicas, as a joining member needs them.</summary>
     public string InitialCluster => ListOf(Members);
 
@@ -54,7 +60,10 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
             ? FolderJson.Read(text, damaged, static root => new ClusterRecord(
                 FolderJson.Text(root, "token"),
                 [.. FolderJson.Field(root, "members").AsArray().Select(MemberOf)]
-            ))
+            )
+            {
+                AgreedSettings = root["settings"] is null ? new(StringComparer.Ordinal) : FolderJson.Settings(root),
+            })
             : null;
     }
 
@@ -100,6 +109,17 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
             Settings = address.Settings(InitialCluster, Token, joins),
             IsReadReplica = Members[at].IsReadReplica,
         };
+    }
+
+    /// <summary>
+    /// Gives these variables empty values in a member's first-start settings. `member install` then removes them from a
+    /// machine that has them from an earlier member.
+    /// </summary>
+    public void Clear(string name, IEnumerable<string> variables)
+    {
+        var settings = Members.Find(member => member.Name == name)!.Settings;
+        foreach (var variable in variables)
+            settings.TryAdd(variable, "");
     }
 
     /// <summary>Sets the role of the member that has one of these peer URLs.</summary>
@@ -162,10 +182,13 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
             : [.. file.Values.OrderBy(static setting => setting.Key, StringComparer.Ordinal)];
     }
 
-    private string ToText() =>
-        FolderJson.Write(
-            new JsonObject { ["token"] = Token, ["members"] = new JsonArray([.. Members.Select(JsonOf)]) }
-        );
+    private string ToText()
+    {
+        var json = new JsonObject { ["token"] = Token, ["members"] = new JsonArray([.. Members.Select(JsonOf)]) };
+        if (AgreedSettings.Count > 0)
+            json["settings"] = FolderJson.Of(AgreedSettings);
+        return FolderJson.Write(json);
+    }
 
     private string ShellSettings(ClusterFolder folder)
     {

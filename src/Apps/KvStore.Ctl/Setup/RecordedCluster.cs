@@ -27,6 +27,19 @@ internal sealed class RecordedCluster(Invocation call, ClusterRecord record)
 
     private bool _isChanged;
 
+    public async Task<ProgressResponse> ReadAsync()
+    {
+        ProgressResponse? members = null;
+        await RetryAsync(
+            (_, seen) =>
+            {
+                members = seen;
+                return Task.FromResult(true);
+            }
+        );
+        return members!;
+    }
+
     /// <returns>Whether the cluster was changed, and whether the member has yet to start for the first time.</returns>
     public async Task<(bool IsAdded, bool IsToStart)> AddAsync(MemberAddress member, string? replaced, bool isReplica)
     {

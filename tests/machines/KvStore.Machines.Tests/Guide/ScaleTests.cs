@@ -8,10 +8,9 @@ public sealed class ScaleTests(Releases releases)
     {
         await using var room = new MachineRoom(releases);
         await room.OpenAsync(1, 2, 3, 4, 5);
-        await room.ShellAsync(
-            "kvctl cluster create member1=10.0.0.1; echo ETCD_MAX_TXN_OPS=500 > cluster/settings.env"
-        );
+        await room.ShellAsync("kvctl cluster create member1=10.0.0.1; echo ETCD_LOG_LEVEL=info > cluster/settings.env");
         await room.StartMembersAsync(1);
+        await room.RunBlockAsync("configure", on: 1);
         var writers = new Writers(room);
         await writers.StartAsync();
         (await room.FailBlockAsync("add-member", "NEW=member2 ADDRESS=10.0.0.1"))
@@ -24,7 +23,9 @@ public sealed class ScaleTests(Releases releases)
         foreach (var number in new[] { 2, 3, 4, 5 })
             await room.AddMemberAsync(number);
         (await room.VotersAsync()).Should().Be("member1 member2 member3 member4 member5");
-        (await room.ShellAsync("cat /etc/kvstore/kvstore.env", on: 5)).Should().Contain("ETCD_MAX_TXN_OPS=500");
+        (await room.ShellAsync("cat /etc/kvstore/kvstore.env", on: 5))
+            .Should()
+            .ContainAll("ETCD_LOG_LEVEL=info", "ETCD_QUOTA_BACKEND_BYTES=8GiB");
 
         // Five members survive the loss of two. The two stopped members can then be removed, but a running member
         // cannot.

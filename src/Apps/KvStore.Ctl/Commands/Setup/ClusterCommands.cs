@@ -41,6 +41,7 @@ internal static class ClusterCommands
                         FolderAuthority.Days,
                         OfflineFlag,
                         MemberCommands.ReadReplica,
+                        RunningSettings.OwnSettings,
                         ReplaceFlag,
                         Outcome.DryRun,
                     ],
@@ -110,6 +111,7 @@ internal static class ClusterCommands
             record = ClusterRecord.New();
             record.Members.AddRange(members.Select(RecordedMember.Of));
             members.ForEach(member => record.Describe(member, joins: false));
+            FolderSettings.NoteAgreement(folder, record);
         }
 
         authority.CreateIfMissing();
@@ -166,7 +168,7 @@ internal static class ClusterCommands
     /// </summary>
     private static void WarnOfSettings(Invocation call, ClusterFolder folder)
     {
-        if (folder.Read(ClusterRecord.OwnSettings) is null || ServerCheck.Find(call) is not { } check)
+        if (!File.Exists(folder.PathOf(ClusterRecord.OwnSettings)) || ServerCheck.Find(call) is not { } check)
             return;
         foreach (var error in check.TypingErrors(folder.PathOf(ClusterRecord.OwnSettings)))
             call.Errors.Write(GoText.Of($"warning: {folder.ShownOf(ClusterRecord.OwnSettings)}: {error}\n"));
@@ -225,6 +227,9 @@ internal static class ClusterCommands
         authority.EnsureMember(member);
         ClusterRecord.CheckFolder(folder, authority);
         WarnOfSettings(call, folder);
+        var followsMembers = !call.Value(RunningSettings.OwnSettings);
+        var running = followsMembers && !isOffline ? await AskSettingsAsync(call, record, member) : null;
+        var copied = running is null ? [] : FolderSettings.Follow(folder, record, running);
         var isAdded = false;
         bool isToStart;
         if (isOffline)
@@ -233,6 +238,12 @@ internal static class ClusterCommands
             (isAdded, isToStart) = await new RecordedCluster(call, record).AddAsync(member, replaced, isReplica);
         if (isToStart)
             record.Describe(member, joins: true);
+        if (isToStart && running is not null)
+            record.Clear(member.Name, running.Unset);
+        FolderSettings.Report(call, folder, copied);
+        running?.Warn(call);
+        if (isToStart && followsMembers && isOffline)
+            FolderSettings.WarnOfOffline(call, folder);
         ClusterRecord.Refresh(folder, authority, record);
         var files = folder.Commit($"{member.Name} is already a member");
         return isAdded
@@ -240,6 +251,18 @@ internal static class ClusterCommands
                 $"{member.Name} is added; install {folder.ShownOf(member.Name + MemberFile.Suffix)} on its machine, and start it"
             )
             : files;
+    }
+
+    /// <summary>Returns null if the member has started already, because no file changes its settings any more.</summary>
+    private static async Task<RunningSettings?> AskSettingsAsync(
+        Invocation call,
+        ClusterRecord record,
+        MemberAddress member
+    )
+    {
+        var seen = await new RecordedCluster(call, record).ReadAsync();
+        var present = seen.Members.FirstOrDefault(other => other.Member.PeerURLs.Contains(member.PeerUrl));
+        return present is { Member.Name.Length: > 0 } ? null : await RunningSettings.AskAsync(call, seen);
     }
 
     /// <summary>

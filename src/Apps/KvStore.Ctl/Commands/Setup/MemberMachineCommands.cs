@@ -72,22 +72,7 @@ internal static class MemberMachineCommands
                 );
             present.RefuseForcedStart(directory.SettingsPath);
             RefuseOtherMachine(file, path);
-            foreach (var (name, value) in file.Settings)
-            {
-                if (!present.Keeps(name, file))
-                    settings = settings.With(
-                        name,
-                        value.Replace(
-                            MemberFile.CertificatesDirectory + "/",
-                            directory.CertificatesPath + "/",
-                            StringComparison.Ordinal
-                        )
-                    );
-                else if (present[name] != value)
-                    call.Errors.Write(
-                        GoText.Of($"warning: {name} stays {present[name]}; \"kvctl member configure\" changes it\n")
-                    );
-            }
+            settings = SettingsWith(call, file, directory);
         }
 
         var changed = directory.Change(
@@ -103,6 +88,41 @@ internal static class MemberMachineCommands
         return changed.Count == 0
             ? Outcome.Unchanged($"{path} is installed{note}")
             : Outcome.Changed($"{string.Join(" and ", changed)} for {file.Name}{note}");
+    }
+
+    /// <summary>The machine's settings with those of the member file. An empty value removes a setting.</summary>
+    [SupportedOSPlatform("linux")]
+    private static EnvironmentFile SettingsWith(Invocation call, MemberFile file, ConfigDirectory directory)
+    {
+        var settings = directory.Settings;
+        var present = new MemberSettings(settings);
+        foreach (var (name, value) in file.Settings)
+        {
+            if (present.Keeps(name, file))
+            {
+                if (present[name] != value)
+                    Warn($"{name} stays {present[name]}");
+            }
+            else if (value.Length == 0 && name.StartsWith("ETCD_", StringComparison.Ordinal))
+            {
+                if (present[name] is not null)
+                    Warn($"{name} is removed, because the cluster lacked it when {file.Name} was added");
+                settings = settings.With(name, null);
+            }
+            else
+            {
+                var usual = MemberFile.CertificatesDirectory + "/";
+                settings = settings.With(
+                    name,
+                    value.Replace(usual, directory.CertificatesPath + "/", StringComparison.Ordinal)
+                );
+            }
+        }
+
+        return settings;
+
+        void Warn(string text) =>
+            call.Errors.Write(GoText.Of($"warning: {text}; \"kvctl member configure\" changes it\n"));
     }
 
     /// <summary>

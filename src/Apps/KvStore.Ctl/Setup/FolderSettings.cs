@@ -1,0 +1,78 @@
+using KvStore.Platform.Linux;
+
+namespace KvStore.Ctl;
+
+/// <summary>
+/// The file settings.env of a cluster's setup folder, which goes into every member file. It follows the running
+/// members: `cluster add` copies their values into it. It never drops a line, and never replaces a value that the
+/// operator has written since the members last agreed with the file; the command stops instead.
+/// </summary>
+internal static class FolderSettings
+{
+    private const string FileName = ClusterRecord.OwnSettings;
+
+    /// <summary>Records that the members agree with the file as it is now. Credentials are left out.</summary>
+    public static void NoteAgreement(ClusterFolder folder, ClusterRecord record)
+    {
+        record.AgreedSettings.Clear();
+        var values = FileOf(folder).Values;
+        var variables = values.Keys.Where(static name => name.StartsWith("ETCD_", StringComparison.Ordinal));
+        foreach (var variable in variables.Order(StringComparer.Ordinal))
+            record.AgreedSettings[variable] = values[variable];
+    }
+
+    /// <summary>Stages the running members' values, or throws and shows the differences.</summary>
+    /// <returns>The settings that were copied.</returns>
+    public static List<ComparedSetting> Follow(ClusterFolder folder, ClusterRecord record, RunningSettings running)
+    {
+        var file = FileOf(folder);
+        var differing = running.All.Where(setting => !Agrees(setting)).ToList();
+        if (!differing.TrueForAll(IsOutdated))
+            throw RunningSettings.Refusal(
+                differing.Select(Describe),
+                $"Correct {folder.ShownOf(FileName)}, or the members with \"kvctl member configure\". "
+                    + $"To give the new member only what that file has, add {RunningSettings.OwnSettings.Name}"
+            );
+        foreach (var setting in differing)
+            file = file.With(setting.Variable, setting.Common.Value);
+        if (differing.Count > 0)
+            folder.Set(FileName, file.Text);
+        NoteAgreement(folder, record);
+        return differing;
+
+        string? Written(ComparedSetting setting) => file.Values.GetValueOrDefault(setting.Variable);
+
+        bool Agrees(ComparedSetting setting) => !setting.Differs && setting.Accepts(Written(setting)?.Trim() ?? "");
+
+        bool IsOutdated(ComparedSetting setting) =>
+            setting.CanBeCopied
+            && (
+                Written(setting) is not { } value || value == record.AgreedSettings.GetValueOrDefault(setting.Variable)
+            );
+
+        string Describe(ComparedSetting setting) =>
+            Written(setting) switch
+            {
+                null or "" => $"{setting.Text}; {FileName} lacks it",
+                // No member has checked this URL, so it may hold credentials by mistake.
+                _ when setting.Variable == SettingsReport.ArchiveVariable => $"{setting.Text}; {FileName} has its own",
+                var value => $"{setting.Text}; {FileName} has {value}",
+            };
+    }
+
+    public static void Report(Invocation call, ClusterFolder folder, IEnumerable<ComparedSetting> copied)
+    {
+        foreach (var line in copied.Select(static setting => $"{setting.Variable}={setting.Common.Value}"))
+            call.Errors.Write(GoText.Of($"{folder.ShownOf(FileName)} takes over {line} from the running members\n"));
+    }
+
+    public static void WarnOfOffline(Invocation call, ClusterFolder folder) =>
+        call.Errors.Write(
+            GoText.Of(
+                $"warning: no member was asked, so the new one gets only the settings in {folder.ShownOf(FileName)}; "
+                    + "if the others have further ones, such as a quota or an archive, set them with \"kvctl member configure\"\n"
+            )
+        );
+
+    private static EnvironmentFile FileOf(ClusterFolder folder) => new(folder.Read(FileName) ?? "");
+}

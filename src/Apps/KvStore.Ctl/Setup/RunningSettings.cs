@@ -1,0 +1,115 @@
+using KvStore.Client;
+using KvStore.Grpc;
+using KvStore.Protocol.Etcd;
+using KvStore.Protocol.Memberships;
+
+namespace KvStore.Ctl;
+
+/// <summary>
+/// The settings that a new member must share with the running voters. Read replicas and learners are not asked, because
+/// their settings may differ on purpose or by mistake.
+/// </summary>
+internal sealed class RunningSettings
+{
+    /// <summary>
+    /// How long to wait for further members after one has answered. A lost machine must not delay its replacement for a
+    /// long --dial-timeout.
+    /// </summary>
+    private static readonly TimeSpan _stragglerTimeout = TimeSpan.FromSeconds(5);
+
+    private readonly List<SettingsReport> _reports;
+    private readonly List<string> _silent;
+
+    public RunningSettings(List<SettingsReport> reports, List<string> silent)
+    {
+        (_reports, _silent) = (reports, silent);
+        All = ComparedSetting.Of(reports);
+    }
+
+    public static Flag<bool> OwnSettings =>
+        Flag.Boolean("--own-settings", "Do not compare or take over the settings of the running members");
+
+    public IReadOnlyList<ComparedSetting> All { get; }
+
+    /// <summary>The variables that no voter has set.</summary>
+    public IEnumerable<string> Unset =>
+        All.Where(static setting => !setting.Common.IsSet).Select(static setting => setting.Variable);
+
+    /// <summary>Throws if no voter answers.</summary>
+    public static async Task<RunningSettings> AskAsync(Invocation call, ProgressResponse seen)
+    {
+        var members = seen.Members.Select(static progress => progress.Member).ToList();
+        var voters = members.Where(static member => !member.IsLearner).OrderBy(NameOf, StringComparer.Ordinal).ToList();
+        var addresses = new MemberAddresses(call.ClientOptions.Endpoints);
+        var advertised = voters.SelectMany(voter => addresses.Advertised(voter, members));
+        var answers = await StatusesAsync(call, call.ClientOptions.Endpoints.Union(advertised));
+        answers.RemoveAll(status => status.Header.ClusterId != seen.Header.ClusterId);
+
+        var reports = new List<SettingsReport>();
+        var silent = new List<string>();
+        foreach (var voter in voters)
+        {
+            if (answers.Find(status => status.Header.MemberId == voter.ID) is { } own)
+                reports.Add(SettingsReport.Of(NameOf(voter), own, own.DbSizeQuota));
+            else
+                silent.Add(NameOf(voter));
+        }
+
+        return reports.Count > 0
+            ? new RunningSettings(reports, silent)
+            : throw Outcome.Refusal(
+                $"no voting member has reported its settings, so nothing was changed; run this again, or add {OwnSettings.Name}"
+            );
+    }
+
+    /// <summary>The error for settings that a new member cannot simply take over, with a line for each.</summary>
+    public static CtlException Refusal(IEnumerable<string> differences, string advice)
+    {
+        var lines = differences.Select(static difference => $"  {TopText.Printable(difference)}\n");
+        return Outcome.Refusal($"settings differ, so nothing was changed:\n{string.Concat(lines)}{advice}");
+    }
+
+    /// <summary>Warns of what could not be compared, and of the files and credentials that no command copies.</summary>
+    public void Warn(Invocation call)
+    {
+        if (_silent.Count > 0)
+            Write($"{string.Join(", ", _silent)} did not answer; only the other members' settings were compared");
+        if (!_reports.Exists(static report => report.IsComplete))
+            Write(
+                "the members run an earlier release, which reports only the quota and whether there is an archive; "
+                    + "give the new member their other settings yourself, and the archive's key file and credentials"
+            );
+        foreach (var setting in All.Where(static setting => setting.Differs))
+            Write(setting.Text);
+        foreach (var setting in All.Where(static setting => setting.Common.Needs.Length > 0))
+            Write($"for {setting.Variable}, the new member needs {setting.Common.Needs}");
+
+        void Write(string warning) => call.Errors.Write(GoText.Of($"warning: {TopText.Printable(warning)}\n"));
+    }
+
+    private static string NameOf(Member member) => member.Name.Length > 0 ? member.Name : $"{member.ID:x}";
+
+    private static async Task<List<StatusResponse>> StatusesAsync(Invocation call, IEnumerable<string> endpoints)
+    {
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(call.Stopping);
+        var usable = endpoints.Where(static endpoint => MemberAddresses.TryParse(endpoint) is not null);
+        var answers = await Task.WhenAll(usable.Select(TryAskAsync));
+        call.Stopping.ThrowIfCancellationRequested();
+        return [.. answers.OfType<StatusResponse>().Where(static status => status.Header is not null)];
+
+        async Task<StatusResponse?> TryAskAsync(string endpoint)
+        {
+            try
+            {
+                using var client = new KvClient(call.ClientOptions with { Endpoints = [endpoint] });
+                var status = await client.Maintenance.StatusWithConditionsAsync(ending.Token);
+                ending.CancelAfter(_stragglerTimeout);
+                return status;
+            }
+            catch (Exception failed) when (failed is GrpcException or IOException or OperationCanceledException)
+            {
+                return null;
+            }
+        }
+    }
+}

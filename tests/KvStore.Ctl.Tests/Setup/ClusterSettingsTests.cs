@@ -1,0 +1,198 @@
+using System.Net;
+using System.Net.Sockets;
+using KvStore.Platform.Linux;
+using KvStore.Protocol.Archives;
+using KvStore.Protocol.Etcd;
+using KvStore.Testing;
+
+namespace KvStore.Ctl.Tests;
+
+/// <summary>Tests that a new member gets the settings that the running members have.</summary>
+[Trait("Tier", "e2e")]
+public sealed class ClusterSettingsTests : IDisposable
+{
+    private const string Quota = "ETCD_QUOTA_BACKEND_BYTES";
+    private const string Retention = "ETCD_AUTO_COMPACTION_RETENTION";
+    private const string Archive = "ETCD_ARCHIVE_URL";
+
+    private readonly SetupMachine _machine = new();
+
+    private string FolderFile => Path.Combine(_machine.Cluster, "settings.env");
+
+    public void Dispose() => _machine.Dispose();
+
+    [Fact]
+    public async Task Add_TakesOverLaterSettings_AndNamesWhatTheMachineNeeds_ButNoSecret()
+    {
+        // The bucket's server never answers, which stops no member.
+        using var bucket = new TcpListener(IPAddress.Loopback, 0);
+        bucket.Start();
+        var url = $"s3://bucket/archive?endpoint=http://{bucket.LocalEndpoint}&region=here";
+        var key = new string('7', 64);
+        var keyFile = _machine.PathOf("archive.key");
+        await File.WriteAllTextAsync(keyFile, key);
+        await CreateAsync($"# mine\n{Quota}=4MiB\n");
+        string[] later = [$"{Quota}=64MiB", $"{Retention}=1h", $"{Archive}={url}", $"ETCD_ARCHIVE_KEY_FILE={keyFile}"];
+        await ConfigureAsync("a", later);
+        await ConfigureAsync("a", "AWS_ACCESS_KEY_ID=hidden-id", "AWS_SECRET_ACCESS_KEY=hidden-key");
+        await _machine.StartAsync("a");
+        await _machine.RunAsync([.. _machine.At("a"), "user", "add", "root", "--no-password"]);
+        await _machine.RunAsync([.. _machine.At("a"), "auth", "enable"]);
+        PlaceData("b");
+
+        var dry = await _machine.AttemptAsync([.. Add("b"), "--dry-run"]);
+        dry.Errors.Should()
+            .ContainAll(
+                $"settings.env takes over {Quota}=64MiB from the running members\n",
+                $"the new member needs the file {keyFile}\n",
+                "needs credentials for the bucket, as the others have in AWS_ACCESS_KEY_ID, "
+            );
+        await _machine.ChangesOnceAsync(Add("b"));
+        (await File.ReadAllTextAsync(FolderFile)).Should().StartWith($"# mine\n{Quota}=64MiB\n");
+        (dry.Errors + await _machine.ShellAsync("cat cluster/*")).Should().NotContainAny("hidden-", key);
+
+        // The member's file keeps the settings when it is written anew.
+        await _machine.InFolderAsync("cert", "renew", "b");
+        File.Move(keyFile, keyFile + ".away");
+        (await _machine.RefusedAsync(_machine.Install("b"))).Should().Contain("ETCD_ARCHIVE_KEY_FILE");
+        File.Move(keyFile + ".away", keyFile);
+        await _machine.RunAsync(_machine.Install("b"));
+        SettingsOf("b").Should().Contain(later);
+    }
+
+    [Fact]
+    public async Task Add_StopsForAnEditedFile_AndForASettingThatWasTakenAway()
+    {
+        await CreateAsync($"{Quota}=4MiB\n{Retention}=1h\n");
+        await ConfigureAsync("a", $"{Quota}=64MiB", "--unset", Retention);
+        await _machine.StartAsync("a");
+        PlaceData("b");
+        (await _machine.RefusedAsync(Add("b")))
+            .Should()
+            .ContainAll("nothing was changed", $"\n  {Retention} is not set on a; settings.env has 1h\n");
+
+        Edit(Retention, null);
+        Edit(Quota, "1GiB");
+        Edit(Archive, "s3://id:hidden@bucket");
+        (await _machine.RefusedAsync(Add("b")))
+            .Should()
+            .ContainAll($"\n  {Quota} is 64MiB on a; settings.env has 1GiB\n", $"{Archive} is not set on a")
+            .And.NotContain("hidden");
+        Edit(Archive, null);
+        (await _machine.RefusedAsync([.. Add("b"), "--read-replica"])).Should().Contain("settings.env has 1GiB");
+        (await MembersAsync()).Should().Be(1);
+
+        await _machine.RunAsync([.. Add("b"), "--own-settings"]);
+        await _machine.RunAsync(_machine.Install("b"));
+        SettingsOf("b").Should().Contain($"{Quota}=1GiB");
+
+        // Another spelling is no difference. The machine loses a setting that the cluster no longer has.
+        Edit(Quota, "67108864");
+        await ConfigureAsync("b", $"{Retention}=1h", "ETCD_LOG_LEVEL=warn");
+        (await _machine.AttemptAsync(Add("b"))).Errors.Should().BeEmpty();
+        (await _machine.AttemptAsync(_machine.Install("b"))).Errors.Should().Contain($"{Retention} is removed");
+        SettingsOf("b")
+            .Should()
+            .Contain([$"{Quota}=67108864", "ETCD_LOG_LEVEL=warn"])
+            .And.NotContain(static line => line.StartsWith(Retention) || line.EndsWith('='));
+    }
+
+    [Fact]
+    public async Task Replacement_StopsWhileMembersDisagree_AndGoesOnWithoutOneThatIsDown()
+    {
+        const string Difference = "ETCD_MAX_TXN_OPS is 500 on m1, m2 and 9 on m3";
+        using var cluster = await ProcessCluster.StartAsync(
+            new() { Flags = static name => [$"--max-txn-ops={(name == "m3" ? 9 : 500)}"] }
+        );
+        // A folder without a record learns the members from the cluster.
+        await TestCertificates.MakeAsync(_machine.Cluster, "ca");
+        var at = CtlWords.At(cluster.Endpoints[0]);
+        string[] add = [.. at, "cluster", "add", _machine.Address("m4"), "--replace=m3", "--dir", _machine.Cluster];
+        string[] replace = [.. at, "member", "replace", "m3", $"http://127.0.0.1:{FreePorts.Take(1)[0]}"];
+        (await _machine.RefusedAsync(add)).Should().Contain(Difference);
+        (await _machine.RefusedAsync(replace)).Should().Contain(Difference);
+        (await _machine.RunAsync([.. at, "member", "list"])).Count('\n').Should().Be(3);
+
+        await cluster.Members[2].KillAsync();
+        var dry = await _machine.AttemptAsync([.. add, "--dry-run"]);
+        dry.Output.Should().StartWith("would change: m4 is added");
+        dry.Errors.Should().ContainAll("m3 did not answer", "takes over ETCD_MAX_TXN_OPS=500");
+        using var replacing = ChildProcess.Start(Checkout.Ctl, replace);
+        await Until.TrueAsync(
+            () => replacing.Output.EndsWith("\"existing\"\nETCD_MAX_TXN_OPS=\"500\"\n", StringComparison.Ordinal),
+            Timeouts.Longer
+        );
+    }
+
+    [Fact]
+    public async Task Add_ToMembersOfAnEarlierRelease_TakesTheQuota_AndStopsForAnUnknownArchive()
+    {
+        await _machine.InFolderAsync("cluster", "create", _machine.Address("a"));
+        var status = new StatusResponse { Archive = new ArchiveStatus() };
+        var running = new RunningSettings([SettingsReport.Of("a", status, quotaBytes: 8000)], silent: []);
+        var run = new CtlRun();
+        var call = run.Parse("cluster", "add", "--dir", _machine.Cluster);
+        string? Follow()
+        {
+            using var folder = new ClusterFolder(call);
+            FolderSettings.Follow(folder, ClusterRecord.Read(folder)!, running);
+            return folder.Read("settings.env");
+        }
+
+        FluentActions
+            .Invoking(Follow)
+            .Should()
+            .Throw<CtlException>()
+            .WithMessage($"*{Archive} is set to an unknown value on a; settings.env lacks it*");
+        await File.WriteAllTextAsync(FolderFile, $"{Archive}=file:///archive\n{Retention}=1h\n");
+        Follow().Should().Be($"{Archive}=file:///archive\n{Retention}=1h\n{Quota}=8000\n");
+        running.Warn(call);
+        run.Errors.Should().ContainAll("an earlier release", "key file and credentials");
+    }
+
+    [Fact]
+    public async Task Add_Offline_SaysThatNoMemberWasAsked()
+    {
+        await _machine.InFolderAsync("cluster", "create", _machine.Address("a"));
+        string[] add = ["cluster", "add", _machine.Address("b"), "--offline", "--dir", _machine.Cluster];
+        (await _machine.AttemptAsync(add)).Errors.Should().Contain("no member was asked");
+        (await _machine.AttemptAsync(add)).Errors.Should().BeEmpty("b has its file already");
+    }
+
+    [Fact]
+    public async Task Install_OverThePackagesFile_LeavesNoWordOfOneMember()
+    {
+        File.Copy(Path.Combine(Checkout.Root, "deploy/package/kvstore.env"), _machine.SettingsOf("a"));
+        await CreateAsync("");
+        (await File.ReadAllTextAsync(_machine.SettingsOf("a")))
+            .Should()
+            .StartWith("# ")
+            .And.NotContainAny("one member", "only this machine");
+    }
+
+    private async Task CreateAsync(string settings)
+    {
+        Directory.CreateDirectory(_machine.Cluster);
+        await File.WriteAllTextAsync(FolderFile, settings);
+        PlaceData("a");
+        await _machine.InFolderAsync("cluster", "create", _machine.Address("a"));
+        await _machine.RunAsync(_machine.Install("a"));
+    }
+
+    private string[] Add(string name) =>
+        [.. _machine.At("a"), "cluster", "add", _machine.Address(name), "--dir", _machine.Cluster];
+
+    private Task<string> ConfigureAsync(string name, params string[] words) =>
+        _machine.RunAsync(["member", "configure", "--config-dir", _machine.ConfigOf(name), .. words]);
+
+    private async Task<int> MembersAsync() =>
+        (await _machine.RunAsync([.. _machine.At("a"), "member", "list"])).Count('\n');
+
+    private void PlaceData(string name) => Edit("ETCD_DATA_DIR", _machine.PathOf($"data-{name}"));
+
+    private void Edit(string variable, string? value) =>
+        File.WriteAllText(FolderFile, EnvironmentFile.Read(FolderFile).With(variable, value).Text);
+
+    private IEnumerable<string> SettingsOf(string name) =>
+        EnvironmentFile.Read(_machine.SettingsOf(name)).Values.Select(static pair => $"{pair.Key}={pair.Value}");
+}
