@@ -9,7 +9,7 @@ public sealed class SharedSettingsTests : IDisposable
 
     public void Dispose() => _folder.Dispose();
 
-    /// <summary>A new member gets the reported values as variables, so they must mean there what the flags meant.</summary>
+    /// <summary>A new member gets the reported values as variables, which must mean what the flags meant.</summary>
     [Fact]
     public void EverySetting_ThatIsChanged_HasAnotherEffect_AndTheSameOnAMemberThatCopiesIt()
     {

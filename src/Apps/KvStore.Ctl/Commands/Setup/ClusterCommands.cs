@@ -253,7 +253,7 @@ internal static class ClusterCommands
             : files;
     }
 
-    /// <summary>Returns null if the member has started already, because no file changes its settings any more.</summary>
+    /// <summary>Returns null if the member has started, because no file changes its settings any more.</summary>
     private static async Task<RunningSettings?> AskSettingsAsync(
         Invocation call,
         ClusterRecord record,
