@@ -1,5 +1,4 @@
 using System.Text.Json;
-using KvStore.Client;
 using KvStore.Testing;
 
 namespace KvStore.Archive.Tests;
