@@ -4,7 +4,7 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>Completion of names that kvctl looks up. The clock stands still, so a busy machine cannot lose any.</summary>
+/// <summary>Completion of names that kvctl looks up. The clock stands still, so no look-up runs out of time.</summary>
 [Trait("Tier", "e2e")]
 public sealed class NameCompletionTests(OneMember member) : IClassFixture<OneMember>
 {
