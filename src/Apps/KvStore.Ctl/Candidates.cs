@@ -91,6 +91,6 @@ internal static class Candidates
 
     /// <summary>Bash inserts a candidate without quotation marks, so a name must have no meaning to a shell.</summary>
     private static bool IsPlainWord(string name) =>
-        name is [not ('-' or '@'), ..]
-        && name.All(static letter => char.IsLetterOrDigit(letter) || letter is '-' or '_' or '.' or '@' or '/');
+        name is [not '-', ..]
+        && name.All(static letter => char.IsLetterOrDigit(letter) || letter is '-' or '_' or '.' or '/');
 }
