@@ -107,6 +107,27 @@ public sealed class ArchiveDefaultsTests : IAsyncDisposable
         (await _ctl.SucceedAsync("archive", "list")).Should().Contain(history);
     }
 
+    [Fact]
+    public async Task Revert_OfAClusterWithoutAnArchive_TakesNoUrlFromTheVariable()
+    {
+        var (archiving, _) = await StartWithAKeyAsync("production");
+        var (plain, _) = await _ctl.StartAsync(_ctl.NewMember("plain"));
+        _ctl.Variables["KVCTL_ARCHIVE_URL"] = _ctl.Url;
+        _ctl.Variables["KVCTL_ENDPOINTS"] = plain.Endpoint;
+        await _ctl.SucceedAsync("put", "key", "own");
+        string[] revert = ["archive", "revert", "--prefix=key", "--rev=2"];
+
+        var refused = await _ctl.CtlAsync(revert);
+        (await _ctl.SucceedAsync("get", "key")).Should().Be("key\nown\n");
+        refused.ExitCode.Should().Be(1);
+        refused.Errors.Should().Contain("KVCTL_ARCHIVE_URL may name that of another cluster");
+
+        await _ctl.SucceedAsync([.. revert, "--endpoints", archiving.Endpoint]);
+        await _ctl.SucceedAsync([.. revert, "--other-cluster", "--dry-run"]);
+        await _ctl.SucceedAsync([.. revert, _ctl.Url]);
+        (await _ctl.SucceedAsync("get", "key")).Should().Be("key\nproduction\n");
+    }
+
     /// <summary>Starts a cluster that archives `key` with its name as the value.</summary>
     private async Task<(ServerProcess Server, string History)> StartWithAKeyAsync(string name)
     {

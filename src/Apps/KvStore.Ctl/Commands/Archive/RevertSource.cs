@@ -17,10 +17,17 @@ internal static class RevertSource
     public static ArchiveReplay Find(Invocation call, OpenedArchive archive)
     {
         var status = call.Client.Maintenance.StatusAsync(call.Stopping).GetAwaiter().GetResult();
-        var own =
-            status.Archive is { History: [_, ..] history } && !call.Value(ArchiveRevertCommand.OtherClusterFlag)
-                ? history
-                : null;
+        var mayBeOther = call.Value(ArchiveRevertCommand.OtherClusterFlag);
+        var own = status.Archive is { History: [_, ..] history } && !mayBeOther ? history : null;
+        // The variable may be left over from the kvctl.env of another cluster.
+        if (own is null && !mayBeOther && call.Arguments.Count == 0)
+        {
+            throw new ArchiveException(
+                $"the member reports no archive, so {ArchiveVariables.Url} may name that of another cluster; "
+                    + $"check the endpoints, or give {archive.Url} as an argument"
+            );
+        }
+
         archive.DefaultHistory = () => own;
         var moment = archive.Moment();
         var replay = archive.ReplaySilently(moment);
