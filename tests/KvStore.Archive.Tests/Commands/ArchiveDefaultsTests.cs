@@ -68,7 +68,7 @@ public sealed class ArchiveDefaultsTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task SeveralHistories_AreChosenByTheRunningCluster_ButNeverForAMembersData()
+    public async Task SeveralHistories_AreChosenByTheRunningCluster_ButNeverForARestore()
     {
         var (drill, drillHistory) = await StartWithAKeyAsync("drill");
         var (server, history) = await StartWithAKeyAsync("production");
@@ -89,8 +89,8 @@ public sealed class ArchiveDefaultsTests : IAsyncDisposable
             .And.Contain("current", Exactly.Once());
         var listed = JsonElement.Parse(await _ctl.SucceedAsync("archive", "list", "-w=json")).EnumerateArray();
         listed.Single(static each => each.GetProperty("current").GetBoolean()).ToString().Should().Contain(history);
-        (await _ctl.CtlAsync([.. toSnapshot, "--to-index=5"])).Errors.Should().Contain("has several histories");
-        (await _ctl.CtlAsync(toSnapshot)).Errors.Should().StartWith($"using history {history} ");
+        (await _ctl.CtlAsync(toSnapshot)).Errors.Should().Contain("has several histories");
+        await _ctl.SucceedAsync([.. toSnapshot, "--history", history]);
         var data = _ctl.Folder.Combine("restored");
         (await _ctl.CtlAsync("archive", "restore", "--data-dir", data))
             .Errors.Should()

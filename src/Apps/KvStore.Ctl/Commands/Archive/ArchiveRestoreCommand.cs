@@ -15,7 +15,7 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
 {
     private const int PieceBytes = 1 << 20;
 
-    private readonly ArchiveReplay _replay = ReplayOf(call, archive);
+    private readonly ArchiveReplay _replay = ReplayOf(archive);
     private long _bump;
 
     private static Flag<string> BumpRevisionFlag =>
@@ -99,13 +99,12 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
     }
 
     /// <summary>
-    /// A member's data never comes from a default history: the members that run meanwhile may be left over from the old
-    /// cluster, or be restored already. Nor does an index, because each history has the same indexes.
+    /// A restore never takes the running cluster's history. The members that run meanwhile may be left over from the
+    /// old cluster, be restored already, or have founded an empty cluster after the loss.
     /// </summary>
-    private static ArchiveReplay ReplayOf(Invocation call, OpenedArchive archive)
+    private static ArchiveReplay ReplayOf(OpenedArchive archive)
     {
-        if (!call.IsGiven(ToSnapshotFlag) || call.IsGiven(OpenedArchive.ToIndexFlag))
-            archive.DefaultHistory = static () => null;
+        archive.DefaultHistory = static () => null;
         return archive.Replay(archive.Moment());
     }
 

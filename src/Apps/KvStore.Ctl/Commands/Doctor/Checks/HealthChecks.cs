@@ -311,7 +311,7 @@ internal static class HealthChecks
                 severity,
                 cluster.NameOf(writer),
                 $"the archive lacks the changes of the last {Time(archive.LagMs / 1000.0)}{(archive.Problem.Length > 0 ? $" ({archive.Problem})" : "")}.",
-                "Repair the archive's store, its credentials or the key file. The members keep the changes on their disks, and `kvctl endpoint status` says for how long."
+                "Repair the archive's store, its credentials or the key file. The members keep the changes on their disks, and `kvctl status` says for how long."
             );
         }
         else
