@@ -35,6 +35,15 @@ public sealed class SharedSettingsTests : IDisposable
         Read([], variables).Should().Equal(changed);
     }
 
+    [Theory]
+    [InlineData("file:///archive/", "file:///archive")]
+    [InlineData("s3://bucket/archive/?region=here", "s3://bucket/archive?region=here")]
+    public void ArchiveUrl_WithAFinalSlash_HasTheSameEffect(string url, string effect) =>
+        Read([$"--archive-url={url}"], [])
+            .Single(static setting => setting.Variable == "ETCD_ARCHIVE_URL")
+            .Effect.Should()
+            .Be(effect);
+
     private static IReadOnlyList<SharedSetting> Read(string[] flags, Dictionary<string, string> variables) =>
         SharedSettings.Of(ServerOptionsReader.Read(Settings.Join(ServerCommandLine.Read(flags), variables)), []);
 }

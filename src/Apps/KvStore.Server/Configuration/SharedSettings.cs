@@ -23,6 +23,7 @@ internal static class SharedSettings
         var compactsByRevision = maintenance.RetainedRevisions > 0;
         var retained = compactsByRevision ? Number(maintenance.RetainedRevisions) : Time(maintenance.RetainedTime);
         var archive = options.Archive;
+        var archivePlace = archive is null ? Presence(ArchiveUrlFlag) : WithoutFinalSlash(archive.Url.Text);
         var signing = options.Auth.SigningFiles;
         return
         [
@@ -46,7 +47,7 @@ internal static class SharedSettings
             Row(AutoCompactionModeFlag, compactsByRevision ? "revision" : "periodic"),
             Row(AutoCompactionRetentionFlag, retained),
             Row(CorruptCheckTimeFlag, Time(maintenance.CheckInterval)),
-            Row(ArchiveUrlFlag, archive?.Url.Text ?? Presence(ArchiveUrlFlag), NeedsOf(archive, variables)),
+            Row(ArchiveUrlFlag, archivePlace, NeedsOf(archive, variables)),
             InputFile(ArchiveKeyFileFlag),
             Row(ArchiveRetentionFlag, Time(archive?.Retention ?? DefaultTime(ArchiveRetentionFlag))),
             Row(ArchiveIntervalFlag, Time(settings.Get(ArchiveIntervalFlag))),
@@ -70,6 +71,13 @@ internal static class SharedSettings
             Row(flag, Presence(flag), settings.HasValue(flag) ? $"the file {settings.TextOf(flag)}" : "");
 
         string Presence(ServerFlag flag) => settings.HasValue(flag) ? "set" : "not set";
+    }
+
+    /// <summary>A URL names the same folder with and without a slash at the end of its path.</summary>
+    private static string WithoutFinalSlash(string url)
+    {
+        var path = url.Split('?')[0];
+        return path.TrimEnd('/') + url[path.Length..];
     }
 
     private static string NeedsOf(SigningFiles? signing)
