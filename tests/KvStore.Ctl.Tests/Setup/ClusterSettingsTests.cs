@@ -69,7 +69,8 @@ public sealed class ClusterSettingsTests : IDisposable
         PlaceData("b");
         (await _machine.RefusedAsync(Add("b")))
             .Should()
-            .ContainAll("nothing was changed", $"\n  {Retention} is not set on a; settings.env has 1h\n");
+            .ContainAll("nothing was changed", $"\n  {Retention} is not set on a; settings.env has 1h\n")
+            .And.NotContain(Quota, "the quota can be taken over");
 
         Edit(Retention, null);
         Edit(Quota, "1GiB");

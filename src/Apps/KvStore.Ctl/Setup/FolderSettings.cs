@@ -27,9 +27,10 @@ internal static class FolderSettings
     {
         var file = FileOf(folder);
         var differing = running.All.Where(setting => !Agrees(setting)).ToList();
-        if (!differing.TrueForAll(IsOutdated))
+        var conflicts = differing.FindAll(setting => !IsOutdated(setting));
+        if (conflicts.Count > 0)
             throw RunningSettings.Refusal(
-                differing.Select(Describe),
+                conflicts.Select(Describe),
                 $"Correct {folder.ShownOf(FileName)}, or the members with \"kvctl member configure\". "
                     + $"To give the new member only what that file has, add {RunningSettings.OwnSettings.Name}"
             );
