@@ -15,7 +15,11 @@ internal static class CompletionCommands
                 ShellScripts.PowerShell,
                 $"{ProgramName.Current} completion powershell | Out-String | Invoke-Expression"
             ),
-            Script("zsh", ShellScripts.Zsh, $"source <({ProgramName.Current} completion zsh)"),
+            Script(
+                "zsh",
+                ShellScripts.Zsh,
+                $"autoload -U compinit; compinit; source <({ProgramName.Current} completion zsh)"
+            ),
         };
 
     private static CtlCommand Script(string shell, string script, string load) =>
