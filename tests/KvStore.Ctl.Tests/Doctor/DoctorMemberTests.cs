@@ -256,10 +256,11 @@ public sealed class DoctorMemberTests(OneMember other) : IDisposable
         Directory.Move(archive + ".lost", archive);
         await UntilAsync([], member.Endpoint, Usual);
 
-        // Restarts the member without the slow disk, as an operator would after moving it to a faster disk.
+        // Restarts the member without the slow disk, as an operator would after moving it to a faster disk. The new
+        // process has no archive, which is then the only finding.
         await member.TerminateAsync();
         using var moved = await StartAsync(NewMember(Checkout.Server));
-        await UntilAsync([], moved.Endpoint, $"{Open},{Machine},StoreWriteSlow");
+        await UntilAsync(["ArchiveStopped"], moved.Endpoint, $"{Open},{Machine},StoreWriteSlow");
     }
 
     [Fact]

@@ -149,7 +149,7 @@ public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
     {
         using var terminal = Start("gte");
         await terminal.WaitForExitAsync(_limit);
-        terminal.Output.Should().Contain("Did you mean this?\n\tget\n");
+        terminal.Output.Should().Contain("Did you mean get?\n");
         terminal.Output.Should().NotContain("\u001b");
     }
 
