@@ -34,6 +34,17 @@ public sealed class RocksHandleLeakTests : IDisposable
     }
 
     [Fact]
+    public void Store_DisposedWithinASortedTable_LeavesNoNativeObject()
+    {
+        var batch = new StoreBatch();
+        batch.Put("a"u8, "1"u8);
+        using (var store = Open(_scratch.NewPath()))
+            store.WriteSorted(batch);
+
+        RocksHandle.Live.Should().Be(_liveBefore);
+    }
+
+    [Fact]
     public void Store_FailedCalls_LeaveNoNativeObject()
     {
         var directory = _scratch.NewPath();

@@ -14,6 +14,13 @@ public interface IOrderedStore : IDisposable
     void Write(StoreBatch batch);
 
     /// <summary>
+    /// Fills a new store with less work than <see cref="Write"/>. The batch has only puts, of keys that the store has
+    /// never had, in ascending order across all such calls. Any part of them may be invisible until the same thread
+    /// calls <see cref="Flush"/>, which no other thread may do meanwhile. After a failure, the store must be discarded.
+    /// </summary>
+    void WriteSorted(StoreBatch batch) => Write(batch);
+
+    /// <summary>
     /// Appends the value of a key to <paramref name="destination"/>. If the key does not exist, returns false and
     /// appends nothing.
     /// </summary>

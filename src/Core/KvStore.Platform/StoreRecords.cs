@@ -44,7 +44,7 @@ public static class StoreRecords
     private static void Write(IOrderedStore store, StoreBatch batch)
     {
         if (batch.Count > 0)
-            store.Write(batch);
+            store.WriteSorted(batch);
         batch.Clear();
     }
 }

@@ -15,7 +15,7 @@ public static class RocksLibrary
     /// </summary>
     internal const string Name = "rocksdb";
 
-    /// <summary>This function is new in RocksDB 9.4, whose C API cannot report a version.</summary>
+    /// <summary>This required function is new in RocksDB 9.4, whose C API cannot report a version.</summary>
     private const string NewestFunction = nameof(RocksDbNative.rocksdb_writebatch_create_with_params);
 
     private static readonly Lazy<Loaded> _library = new(Load, LazyThreadSafetyMode.ExecutionAndPublication);
@@ -41,6 +41,9 @@ public static class RocksLibrary
             return false;
         }
     }
+
+    /// <summary>Whether the library has a function that the oldest supported version lacks.</summary>
+    internal static bool Has(string function) => NativeLibrary.TryGetExport(_library.Value.Handle, function, out _);
 
     internal static nint Resolve(string name, Assembly assembly, DllImportSearchPath? path) =>
         name == Name ? _library.Value.Handle : 0;

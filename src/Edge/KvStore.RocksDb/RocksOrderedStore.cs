@@ -39,6 +39,7 @@ public sealed class RocksOrderedStore : IOrderedStore
     private readonly ReadOptionsHandle _cachedRead = ReadOptionsHandle.WithoutDisk();
     private readonly BatchReads _batches;
     private readonly DiskScrub _scrub;
+    private readonly SortedTables _sorted;
     private readonly CancellationTokenSource _closing = new();
 
     /// <summary>Held during a merge or a cleaning.</summary>
@@ -63,6 +64,7 @@ public sealed class RocksOrderedStore : IOrderedStore
         _options = options;
         _batches = new BatchReads(database, options);
         _scrub = new DiskScrub(database, directory);
+        _sorted = new SortedTables(database, directory, options);
         if (Layout == StoreLayout.Unified)
             return;
         try
@@ -190,6 +192,12 @@ public sealed class RocksOrderedStore : IOrderedStore
         _options.Written?.Invoke(Stopwatch.GetElapsedTime(started));
     }
 
+    public void WriteSorted(StoreBatch batch)
+    {
+        _sorted.Write(batch, _sizes);
+        Resize(batch.Length);
+    }
+
     private void WriteRecords(StoreBatch batch)
     {
         if (_split is null)
@@ -264,6 +272,7 @@ public sealed class RocksOrderedStore : IOrderedStore
         {
             BeginMerging();
             started = Stopwatch.GetTimestamp();
+            _sorted.FinishTable();
             _database.Flush();
         }
         catch (StorageException failed) when (ErrorString.IsOfUnreadableTable(failed))
@@ -338,6 +347,7 @@ public sealed class RocksOrderedStore : IOrderedStore
         _closing.Cancel();
         _database.EndMerges();
         _cleaning?.Dispose();
+        _sorted.Dispose();
         lock (_merge)
             _database.Dispose();
         _split?.Dispose();

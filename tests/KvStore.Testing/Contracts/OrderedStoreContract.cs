@@ -432,6 +432,38 @@ public abstract class OrderedStoreContract
         store.Dispose();
     }
 
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    public void WriteSorted_ThenFlushed_IsDurable_AndCanBeChanged(int seed)
+    {
+        var prng = new Prng((ulong)seed);
+        var directory = NewDirectory();
+        var model = new SortedDictionary<byte[], byte[]>(OrderedStoreModel.ByBytes);
+        for (var round = 0; round < 150; round++)
+            OrderedStoreModel.RandomBatch(prng, model);
+        using (var filled = Provider.Open(directory))
+        {
+            foreach (var records in model.Chunk(7))
+            {
+                var batch = new StoreBatch();
+                foreach (var (key, value) in records)
+                    batch.Put(key, value);
+                filled.WriteSorted(batch);
+            }
+
+            filled.Flush();
+            OrderedStoreModel.AssertEqual(model, filled, prng);
+        }
+
+        using var store = Provider.Open(directory);
+        OrderedStoreModel.AssertEqual(model, store, prng);
+        for (var round = 0; round < 50; round++)
+            store.Write(OrderedStoreModel.RandomBatch(prng, model));
+        store.Merge();
+        OrderedStoreModel.AssertEqual(model, store, prng);
+    }
+
     protected static void Put(IOrderedStore store, string key, string value)
     {
         var batch = new StoreBatch();

@@ -140,6 +140,15 @@ internal sealed unsafe class ColumnFamily(DatabaseHandle database, nint pointer,
             );
     }
 
+    /// <summary>Adds the table of a <see cref="TableWriterHandle"/> to this family, durably.</summary>
+    public void Ingest(string path, bool movesFile)
+    {
+        using var options = new IngestOptionsHandle(movesFile);
+        nint error = 0;
+        RocksDbNative.rocksdb_ingest_external_file_cf(database, pointer, [path], list_len: 1, options, ref error);
+        ErrorString.ThrowIfSet(error);
+    }
+
     public List<TableFile> Files()
     {
         var files = new List<TableFile>();

@@ -137,6 +137,16 @@ internal static unsafe partial class RocksDbNative
         nuint limit_key_len
     );
 
+    [LibraryImport(Library, StringMarshalling = StringMarshalling.Utf8)]
+    internal static partial void rocksdb_ingest_external_file_cf(
+        DatabaseHandle db,
+        nint handle,
+        [In] string[] file_list,
+        nuint list_len,
+        IngestOptionsHandle opt,
+        ref nint errptr
+    );
+
     /* Management operations */
 
     [LibraryImport(Library)]
@@ -438,6 +448,54 @@ internal static unsafe partial class RocksDbNative
 
     [LibraryImport(Library)]
     internal static partial nuint rocksdb_cache_get_usage(CacheHandle cache);
+
+    /* Writer of table files */
+
+    [LibraryImport(Library)]
+    internal static partial nint rocksdb_envoptions_create();
+
+    [LibraryImport(Library)]
+    internal static partial void rocksdb_envoptions_destroy(nint opt);
+
+    [LibraryImport(Library)]
+    internal static partial void rocksdb_envoptions_set_bytes_per_sync(FileOptionsHandle opt, ulong value);
+
+    [LibraryImport(Library)]
+    internal static partial void rocksdb_envoptions_set_strict_bytes_per_sync(FileOptionsHandle opt, byte value);
+
+    [LibraryImport(Library)]
+    internal static partial nint rocksdb_sstfilewriter_create(FileOptionsHandle env, OptionsHandle io_options);
+
+    [LibraryImport(Library, StringMarshalling = StringMarshalling.Utf8)]
+    internal static partial void rocksdb_sstfilewriter_open(TableWriterHandle writer, string name, ref nint errptr);
+
+    [LibraryImport(Library)]
+    internal static partial void rocksdb_sstfilewriter_put(
+        TableWriterHandle writer,
+        ReadOnlySpan<byte> key,
+        nuint keylen,
+        ReadOnlySpan<byte> val,
+        nuint vallen,
+        ref nint errptr
+    );
+
+    [LibraryImport(Library)]
+    internal static partial void rocksdb_sstfilewriter_finish(TableWriterHandle writer, ref nint errptr);
+
+    [LibraryImport(Library)]
+    internal static partial void rocksdb_sstfilewriter_destroy(nint writer);
+
+    [LibraryImport(Library)]
+    internal static partial nint rocksdb_ingestexternalfileoptions_create();
+
+    [LibraryImport(Library)]
+    internal static partial void rocksdb_ingestexternalfileoptions_set_move_files(
+        IngestOptionsHandle opt,
+        byte move_files
+    );
+
+    [LibraryImport(Library)]
+    internal static partial void rocksdb_ingestexternalfileoptions_destroy(nint opt);
 
     /* Live files */
 

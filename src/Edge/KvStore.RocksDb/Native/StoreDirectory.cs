@@ -113,6 +113,9 @@ internal static class StoreDirectory
                 Directory.Delete(directory, recursive: true);
         });
 
+    /// <summary>Does nothing if the file does not exist.</summary>
+    public static void DeleteFile(string path) => Translated(() => File.Delete(path));
+
     private static string? ManifestOf(string directory)
     {
         var current = Path.Combine(directory, "CURRENT");
