@@ -380,9 +380,10 @@ public sealed record NodeOptions
 
     /// <summary>
     /// The bytes of one snapshot chunk on a fast link, before compression. Large enough to hide the wait for
-    /// acknowledgements, and small enough to resend cheaply.
+    /// acknowledgements, and small enough to resend cheaply. With its last record, a chunk usually fits
+    /// into a pooled array of 512 KiB.
     /// </summary>
-    public int SnapshotChunkBytes { get; init; } = 512 * 1024;
+    public int SnapshotChunkBytes { get; init; } = 480 * 1024;
 
     /// <summary>
     /// The maximum bytes of a snapshot chunk; a longer record continues in the next chunk. The default is the largest

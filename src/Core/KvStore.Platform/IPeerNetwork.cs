@@ -9,6 +9,7 @@ namespace KvStore.Platform;
 /// <remarks>
 /// A frame of <see cref="PeerChannel.Log"/> is delivered at most once, because a forwarded proposal must not be applied
 /// twice. Only raft resends, where that is safe. Frames of other channels may be duplicated.
+/// A frame of <see cref="PeerChannel.Snapshot"/> is <see cref="LentBytes"/>, which the network and the inbox take over.
 /// </remarks>
 public interface IPeerNetwork
 {

@@ -230,7 +230,8 @@ internal sealed class PeerReceiver(PeerNetwork transport)
             isFirst = false;
 
             // Copy the frame, because the buffer belongs to the connection.
-            var frame = LargeArrays.CopyOf(frames.Current.Span);
+            var bytes = frames.Current.Span;
+            var frame = channel == PeerChannel.Snapshot ? LentBytes.CopyOf(bytes) : LargeArrays.CopyOf(bytes);
             counters.OnReceived(PeerFrames.HeadBytes + frame.Length);
             while (!inbox.TryReceive(from, channel, frame))
             {

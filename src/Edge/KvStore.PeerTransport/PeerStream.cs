@@ -317,6 +317,9 @@ internal sealed class PeerStream
                 frame.Span.CopyTo(_batch.AsSpan(used));
                 used += frame.Length;
             }
+
+            if (_channel == PeerChannel.Snapshot)
+                LentBytes.Return(frame);
         }
 
         await WriteAsync(stream, used, cancellationToken);

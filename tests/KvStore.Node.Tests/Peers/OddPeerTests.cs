@@ -121,6 +121,27 @@ public sealed class OddPeerTests
             view.CopyKeyValue(cursor.Version, new ByteWriter());
     }
 
+    /// <summary>The receiver writes the records straight into tables, which must be sorted.</summary>
+    [Fact]
+    public void Snapshot_WhoseKeysDoNotAscend_IsRefused()
+    {
+        var (cluster, member, leader) = Alone(seed: 5, leftBehind: true);
+        var sorted = OddRecords(leader, new Prng(5), isOdd: false, out var snapshot);
+        ReadOnlySpan<byte> later = sorted;
+        SnapshotContents.TryTake(ref later, out _, out _).Should().BeTrue();
+        byte[] records = [.. later, .. sorted.AsSpan(0, sorted.Length - later.Length)];
+
+        Tell(member, leader, new SnapshotPart.Manifest(1, snapshot, new Term(snapshot.Term.Value + 1)));
+        Tell(member, leader, new SnapshotPart.Chunk(1, 0, IsLast: true, Crc32C.Of(records), records));
+        cluster.Run(TimeSpan.FromSeconds(1));
+
+        member
+            .Traced.Should()
+            .ContainSingle(static traced => traced.Kind == TraceKind.SnapshotReceiveFinished)
+            .Which.Detail.Should()
+            .NotBeEmpty();
+    }
+
     /// <summary>Returns a cluster of three in which only one member runs. The test plays the other members.</summary>
     private static (TestCluster Cluster, TestMember Member, TestMember Other) Alone(ulong seed, bool leftBehind = false)
     {

@@ -9,6 +9,7 @@ namespace KvStore.Node.Tests;
 public sealed class SnapshotLinkTests
 {
     private const int PartKindAt = 25;
+    private const byte PlainChunkKind = 2;
     private const byte LastFormerPartKind = 5;
 
     private static readonly string _text = string.Concat(Enumerable.Repeat("apiVersion: v1, kind: Pod; ", 400));
@@ -21,6 +22,25 @@ public sealed class SnapshotLinkTests
         scene.Late.Start();
         scene.UntilCaughtUp();
         scene.Link.SnapshotBytes.Should().BeInRange(1, 100 * _text.Length / 10);
+    }
+
+    /// <summary>The link carries the compressed chunks at once, but the same records in plain ones only slowly.</summary>
+    [Fact]
+    public void TrialOfPlainChunks_OnASlowLink_DoesNotDelayWrites()
+    {
+        var scene = new LateMember(static options => LateMember.ShortLog(options) with { SnapshotWindowChunks = 2 });
+        scene.Write(20, () => "v");
+        scene.Write(600, () => string.Concat(Enumerable.Repeat(scene.Noise(1000), 100)));
+        scene.Link.BytesPerSecond = 600_000;
+        scene.Late.Start();
+        scene.UntilSent(1);
+
+        var longest = LongestWriteDuringTheSnapshot(scene);
+
+        longest.Should().BeLessThan(TimeSpan.FromMilliseconds(200));
+        var kinds = scene.Link.Sent.Where(static sent => sent.Channel == PeerChannel.Snapshot);
+        kinds.Should().Contain(sent => sent.Frame.Length > 1000 && sent.Frame.ToArray()[PartKindAt] == PlainChunkKind);
+        scene.Link.SnapshotBytes.Should().BeLessThan(2_000_000);
     }
 
     [Fact]
@@ -189,13 +209,7 @@ public sealed class SnapshotLinkTests
         scene.UntilSent(1);
 
         var began = world.Now;
-        var longest = TimeSpan.Zero;
-        while (scene.Count(TraceKind.SnapshotSendFinished) == 0)
-        {
-            var asked = world.Now;
-            scene.Cluster.AwaitOk(scene.Leader, scene.Leader.Put("busy", "v"));
-            longest = world.Now - asked > longest ? world.Now - asked : longest;
-        }
+        var longest = LongestWriteDuringTheSnapshot(scene);
 
         longest.Should().BeLessThan(TimeSpan.FromMilliseconds(100));
         (scene.Link.SnapshotBytes / (world.Now - began).TotalSeconds).Should().BeGreaterThan(900_000);
@@ -257,6 +271,20 @@ public sealed class SnapshotLinkTests
         compression.TryRead(chunk with { Records = plain }, out _).Should().BeFalse();
         compression.TryRead(chunk, out var records).Should().BeTrue();
         records.ToArray().Should().Equal(plain);
+    }
+
+    private static TimeSpan LongestWriteDuringTheSnapshot(LateMember scene)
+    {
+        var world = scene.Cluster.World;
+        var longest = TimeSpan.Zero;
+        while (scene.Count(TraceKind.SnapshotSendFinished) == 0)
+        {
+            var asked = world.Now;
+            scene.Cluster.AwaitOk(scene.Leader, scene.Leader.Put("busy", "v"));
+            longest = world.Now - asked > longest ? world.Now - asked : longest;
+        }
+
+        return longest;
     }
 
     /// <summary>Starts a snapshot transfer of about 40 s, on a leader that sends only one snapshot at a time.</summary>

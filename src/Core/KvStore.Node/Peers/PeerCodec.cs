@@ -228,7 +228,7 @@ internal sealed class PeerCodec(ClusterId cluster, MemberId self)
     private ByteWriter Begin(PeerFrameKind kind, MemberId to, int size)
     {
         // Each frame needs a new writer, because the network keeps the frame's memory.
-        var writer = new ByteWriter(size);
+        var writer = kind == PeerFrameKind.Snapshot ? LentBytes.WriterFor(size) : new ByteWriter(size);
         writer.WriteByte((byte)kind);
         BinaryPrimitives.WriteUInt64LittleEndian(writer.Take(8), _cluster.Value);
         BinaryPrimitives.WriteUInt64LittleEndian(writer.Take(8), _self.Value);

@@ -17,6 +17,7 @@ internal sealed class IncomingSnapshot(MemberId from, SnapshotPart.Manifest mani
 
     /// <summary>The start of a record that continues in the next chunk.</summary>
     private readonly ByteWriter _unfinished = new(0);
+    private readonly ByteWriter _lastKey = new();
     private uint _sum;
 
     /// <summary>
@@ -60,7 +61,7 @@ internal sealed class IncomingSnapshot(MemberId from, SnapshotPart.Manifest mani
     /// <summary>Frees the decompressor, but leaves the store open, because it may become the member's store.</summary>
     public void Dispose() => _compression.Dispose();
 
-    /// <summary>Writes the next chunk. False if the chunk is damaged.</summary>
+    /// <summary>Writes the next chunk. False if the chunk is damaged, or its keys do not ascend.</summary>
     public bool TryWrite(SnapshotPart.Chunk chunk)
     {
         if (!_compression.TryRead(chunk, out var records))
@@ -78,6 +79,10 @@ internal sealed class IncomingSnapshot(MemberId from, SnapshotPart.Manifest mani
 
         while (SnapshotContents.TryTake(ref records, out var key, out var value))
         {
+            if (key.SequenceCompareTo(_lastKey.WrittenSpan) <= 0)
+                return false;
+            _lastKey.Clear();
+            _lastKey.Write(key);
             if (!key.SequenceEqual(MetaRecords.ConsistentKey))
                 _batch.Put(key, value);
             if (!StoredRevisions.TryBalance(key, value, out var balance, out var revision))
@@ -90,7 +95,7 @@ internal sealed class IncomingSnapshot(MemberId from, SnapshotPart.Manifest mani
             return false;
         KeepUnfinished(records);
         if (_batch.Count > 0)
-            Store.Write(_batch);
+            Store.WriteSorted(_batch);
         Next++;
         Bytes += length;
         return true;
@@ -112,13 +117,13 @@ internal sealed class IncomingSnapshot(MemberId from, SnapshotPart.Manifest mani
     /// <param name="current">This member's current revision. The snapshot must not be older.</param>
     public bool TryFinish(Revision current)
     {
+        Store.Flush();
         if (_balance != 0 || !SnapshotContents.IsReadable(Store, Snapshot.Membership))
             return false;
         // The snapshot must not be older than this member's data. Check the compacted revision too, because compaction
         // may have removed the newest records.
         if (_last < current && StoredRevisions.ReadCompaction(Store).Scheduled < current)
             return false;
-        Store.Flush();
         _batch.Clear();
         MetaRecords.PutConsistent(_batch, Snapshot.Index, Snapshot.Term);
         Store.Write(_batch);

@@ -18,7 +18,11 @@ internal sealed class OutgoingSnapshot : IDisposable
     private readonly Queue<(SnapshotPart.Chunk Chunk, Instant MadeAt)> _window = new();
     private readonly ByteWriter _records;
     private readonly ChunkCompression _compression = new();
+    private readonly CompressionChoice _choice = new();
     private readonly SnapshotPace _pace;
+
+    /// <summary>The last chunk's length on the link, divided by that of its records.</summary>
+    private double _shareSent = 1;
     private int _recordsTaken;
     private ulong _acknowledged;
     private ulong _sent;
@@ -46,7 +50,7 @@ internal sealed class OutgoingSnapshot : IDisposable
         _store = store;
         _options = options;
         _sender = sender;
-        _records = new ByteWriter(options.SnapshotChunkBytes);
+        _records = LentBytes.WriterFor(options.SnapshotChunkBytes);
         _pace = new SnapshotPace(options);
         Snapshot = SnapshotContents.ReadMetadata(store);
         _scan = store.Scan([], []);
@@ -83,13 +87,7 @@ internal sealed class OutgoingSnapshot : IDisposable
                 if (received.Next > _acknowledged)
                     _lastProgress = now;
                 while (_acknowledged < received.Next)
-                {
-                    _acknowledged++;
-                    var (chunk, madeAt) = _window.Dequeue();
-                    BytesAcknowledged += chunk.PlainBytes > 0 ? chunk.PlainBytes : chunk.Records.Length;
-                    _pace.OnAcknowledged(madeAt, now);
-                }
-
+                    OnAcknowledged(now);
                 _sent = Math.Max(_sent, _acknowledged);
                 break;
             case SnapshotPart.Complete:
@@ -152,27 +150,44 @@ internal sealed class OutgoingSnapshot : IDisposable
         _compression.Dispose();
     }
 
+    /// <summary>Removes the oldest chunk from the window.</summary>
+    private void OnAcknowledged(Instant now)
+    {
+        _acknowledged++;
+        var (chunk, madeAt) = _window.Dequeue();
+        var plainBytes = chunk.PlainBytes > 0 ? chunk.PlainBytes : chunk.Records.Length;
+        BytesAcknowledged += plainBytes;
+        _pace.OnAcknowledged(madeAt, now);
+        var wasCompressing = _choice.Compresses;
+        _choice.OnAcknowledged(plainBytes, _pace.HoldsBack, now);
+        // Plain chunks of the same records would overfill a slow link's queue.
+        if (wasCompressing && !_choice.Compresses)
+            _pace.Shrink(_shareSent);
+        LentBytes.Return(chunk.Records);
+    }
+
     private SnapshotPart.Chunk Make()
     {
         if (_records.WrittenCount == 0)
             ReadRecords();
-        var compresses = _sender.Knows(To, PeerFeatures.CompressedSnapshots);
+        var isCurrentPeer = _sender.Knows(To, PeerFeatures.CompressedSnapshots);
         // The last record may make a chunk exceed the target size. Split a much longer chunk, or it would fill the
         // link's queue.
         var rest = _records.WrittenCount - _recordsTaken;
-        var length = compresses && rest > 2 * _pace.ChunkBytes ? _pace.ChunkBytes : rest;
+        var length = isCurrentPeer && rest > 2 * _pace.ChunkBytes ? _pace.ChunkBytes : rest;
         var records = _records.Written(_recordsTaken, Math.Min(length, _options.SnapshotChunkBytesMax));
         _recordsTaken += records.Length;
         _isAllMade = _isAllRead && _recordsTaken == _records.WrittenCount;
         _sum = Crc32C.Append(_sum, records);
         var chunk =
-            compresses && _compression.TryCompress(records, out var compressed)
-                ? new SnapshotPart.Chunk(Id, _made, _isAllMade, _sum, LargeArrays.CopyOf(compressed))
+            isCurrentPeer && _choice.Compresses && _compression.TryCompress(records, out var compressed)
+                ? new SnapshotPart.Chunk(Id, _made, _isAllMade, _sum, LentBytes.CopyOf(compressed))
                 {
                     PlainBytes = records.Length,
                 }
-                : new SnapshotPart.Chunk(Id, _made, _isAllMade, _sum, LargeArrays.CopyOf(records));
+                : new SnapshotPart.Chunk(Id, _made, _isAllMade, _sum, LentBytes.CopyOf(records));
         _made++;
+        _shareSent = chunk.PlainBytes > 0 ? (double)chunk.Records.Length / chunk.PlainBytes : 1;
         _hasCompressed |= chunk.PlainBytes > 0;
         if (_recordsTaken == _records.WrittenCount)
         {

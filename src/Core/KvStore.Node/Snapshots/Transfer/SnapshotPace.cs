@@ -38,18 +38,25 @@ internal sealed class SnapshotPace(NodeOptions options)
     /// <summary>The length of the next chunk's records before compression.</summary>
     public int ChunkBytes => (int)_bytes;
 
+    /// <summary>Whether the chunks are far below their full size. Short pauses of a process do not cause that.</summary>
+    public bool HoldsBack => _bytes < options.SnapshotChunkBytes / 2;
+
+    private int Least => Math.Min(ChunkBytesMin, options.SnapshotChunkBytes);
+
+    /// <summary>Makes the chunks smaller at once, before each of their bytes takes more of the link.</summary>
+    public void Shrink(double factor) => _bytes = Math.Max(_bytes * factor, Least);
+
     public void OnAcknowledged(Instant madeAt, Instant now)
     {
         var roundTrip = now - madeAt;
         var gap = now - _acknowledgedAt;
         _acknowledgedAt = now;
-        var least = Math.Min(ChunkBytesMin, options.SnapshotChunkBytes);
         // Track the shortest round trip. When chunks are at their minimum size, take the current round trip even if it
         // is longer: the remaining delay is then not caused by the chunks, and the member must still catch up.
-        if (roundTrip < _shortest || _bytes <= least)
+        if (roundTrip < _shortest || _bytes <= Least)
             _shortest = roundTrip;
         var queued = Math.Min((roundTrip - _shortest).TotalSeconds, gap.TotalSeconds * options.SnapshotWindowChunks);
         var gain = Math.Max(GainMax * (1 - (queued / options.SnapshotQueueDelay.TotalSeconds)), GainMin);
-        _bytes = Math.Clamp(_bytes * (1 + (gain / options.SnapshotWindowChunks)), least, options.SnapshotChunkBytes);
+        _bytes = Math.Clamp(_bytes * (1 + (gain / options.SnapshotWindowChunks)), Least, options.SnapshotChunkBytes);
     }
 }

@@ -40,6 +40,7 @@ internal sealed class SnapshotReceiver(
                     break;
                 case SnapshotPart.Chunk chunk:
                     OnChunk(from, chunk, present, now);
+                    LentBytes.Return(chunk.Records);
                     break;
                 default:
                     break;
