@@ -1,3 +1,4 @@
+using KvStore.Grpc.Testing;
 using KvStore.Node;
 using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
@@ -10,8 +11,8 @@ public sealed class LoadRefusalTests
     public async Task Refusals_AreCountedByCause_AndEachCauseIsToldSeldom()
     {
         var time = new FakeTimeProvider();
-        var told = new List<string>();
-        var refusals = new LoadRefusals(time, (overload, count) => told.Add($"{overload.Cause} {count}"));
+        var log = new RecordingLogger();
+        var refusals = new LoadRefusals(time, log);
         await using var host = await ApiHost.StartAsync(new ApiOptions { Time = time, Refusals = refusals });
         var put = KvServiceTests.Put("k", "v");
         var range = new RangeRequest { Key = KvServiceTests.Put("k", "").Key };
@@ -25,6 +26,7 @@ public sealed class LoadRefusalTests
         time.Advance(Grpc.Server.LogThrottle.Interval);
         (await host.RefusalAsync("KV/Put", put)).Should().Be(expected);
 
+        var told = log.Lines.Select(static line => $"{line["cause"]} {line["refusals"]}");
         told.Should().Equal("waiting_reads 1", "inbox 1", "inbox 3");
         var text = new PrometheusText();
         host.Services.Metrics.WriteTo(text);

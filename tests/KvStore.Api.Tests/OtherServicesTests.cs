@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
+using KvStore.Grpc.Testing;
 using KvStore.Node;
 using KvStore.Primitives;
 using KvStore.Protocol.Etcd;
@@ -444,6 +445,41 @@ public sealed class OtherServicesTests : IAsyncLifetime
         (await _host.Services.HealthEndpoint.AnswerAsync(["NOSPACE"], isSerializable: true))
             .StatusCode.Should()
             .Be(200);
+    }
+
+    /// <summary>These are etcd's lines, for which alerts and runbooks search.</summary>
+    [Fact]
+    public async Task FailedProbes_AreLoggedOncePerCause_WhileNoTimePasses()
+    {
+        var log = new RecordingLogger();
+        await using var host = await ApiHost.StartAsync(new ApiOptions { Time = new FakeTimeProvider(), Logger = log });
+
+        host.Member.ReadError = Protocol.EtcdErrors.Timeout;
+        await ProbeTwiceAsync();
+        host.Member.Status = host.Member.Status with { Leader = MemberId.None };
+        await ProbeTwiceAsync();
+        await host.CallAsync<AlarmResponse>("Maintenance/Alarm", Alarm(AlarmRequest.Types.AlarmAction.Activate));
+        await ProbeTwiceAsync();
+
+        log.Lines.Select(static line => line.Text)
+            .Should()
+            .Equal(
+                "Warning: serving /health false; Range fails error=etcdserver: request timed out",
+                Error("RANGE ERROR:etcdserver: request timed out"),
+                "Warning: serving /health false; no leader",
+                Error("RAFT NO LEADER"),
+                "Warning: serving /health false due to an alarm alarm=NOSPACE",
+                Error("ALARM NOSPACE")
+            );
+
+        async Task ProbeTwiceAsync()
+        {
+            await host.Services.HealthEndpoint.AnswerAsync([], isSerializable: false);
+            await host.Services.HealthEndpoint.AnswerAsync([], isSerializable: false);
+        }
+
+        static string Error(string reason) =>
+            $$"""Warning: /health error output={"health":"false","reason":"{{reason}}"} status-code=503 failures=1""";
     }
 
     [Fact]

@@ -13,10 +13,9 @@ namespace KvStore.PeerTransport.Tests;
 /// </summary>
 public sealed class CallBackTests : IAsyncDisposable
 {
+    private const string OneWayLine = "cannot connect to the peer URL of a member";
+
     private readonly int _closedPort = FreePorts.Take(1)[0];
-    private readonly TaskCompletionSource<string> _oneWay = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly TaskCompletionSource _twoWay = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly TaskCompletionSource<MemberId> _told = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Gate _gateOfOpen = new("open");
     private readonly Gate _gateOfClosed = new("closed");
     private readonly List<Member> _members = [];
@@ -49,9 +48,13 @@ public sealed class CallBackTests : IAsyncDisposable
     public async Task ClosedPort_IsReportedOnBothSides_AndProbesReachTheGate()
     {
         await StartAsync();
-        (await _oneWay.Task.WaitAsync(Timeouts.Shorter)).Should().Contain("connection refused");
+        (await OneWayReasonAsync()).Should().Contain("connection refused");
         Open.Network.Counters.Single().IsOneWay.Should().BeTrue();
-        (await _told.Task.WaitAsync(Timeouts.Shorter)).Should().Be(Open.Id);
+        var told = await Closed.Log.FirstAsync(
+            "another member cannot connect to this member's peer URL",
+            Timeouts.Shorter
+        );
+        told["remote-peer-id"].Should().Be(Open.Id.ToString());
         _gateOfOpen.Name = "newer";
         await Until.TrueAsync(() => _gateOfClosed.LastAdmitted == "newer", Timeouts.Shorter);
     }
@@ -70,9 +73,8 @@ public sealed class CallBackTests : IAsyncDisposable
     [Fact]
     public async Task Address_ThatTakesStreamsButNoGrpc_AsBehindAnHttpProxy_IsReported_AndCallsArrive()
     {
-        var events = new PeerEvents { OnOneWay = (_, reason) => _oneWay.TrySetResult(reason) };
         _members.Add(
-            await Member.StartAsync(1, events, static options =>
+            await Member.StartAsync(1, change: static options =>
                 options with
                 {
                     ProbeInterval = TimeSpan.FromMilliseconds(50),
@@ -91,7 +93,7 @@ public sealed class CallBackTests : IAsyncDisposable
         await Until.TrueAsync(() => Open.Network.ConnectedFor(Closed.Id) is not null, Timeouts.Shorter);
         Closed.Meet(Open);
 
-        await _oneWay.Task.WaitAsync(Timeouts.Shorter);
+        await OneWayReasonAsync();
         (await Open.Network.CallAsync(Closed.Id, "echo", new byte[] { 7 }, Timeouts.Shorter))
             .ToArray()
             .Should()
@@ -104,7 +106,7 @@ public sealed class CallBackTests : IAsyncDisposable
     {
         await using var other = await Member.StartAsync(3, port: _closedPort);
         await StartAsync();
-        (await _oneWay.Task.WaitAsync(Timeouts.Shorter)).Should().Be("member ID mismatch: sent to 2, this is 3");
+        (await OneWayReasonAsync()).Should().Be("member ID mismatch: sent to 2, this is 3");
         await Open.SendUntilTakenAsync(Closed, PeerChannel.Log, [7]).WaitAsync(Timeouts.Shorter);
         (await Closed.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Shorter)).Frame.Should().Equal(7);
     }
@@ -207,7 +209,7 @@ public sealed class CallBackTests : IAsyncDisposable
             () =>
             {
                 Send(20);
-                return _twoWay.Task.IsCompleted && Open.CalledBackStreams == 0;
+                return Open.Log.With("can be reached again").Any() && Open.CalledBackStreams == 0;
             },
             Timeouts.Shorter
         );
@@ -235,7 +237,7 @@ public sealed class CallBackTests : IAsyncDisposable
             },
             Timeouts.Shorter
         );
-        (Open.Network.ConnectedFor(Closed.Id), Closed.Inbox.IsEmpty(PeerChannel.Log), _oneWay.Task.IsCompleted)
+        (Open.Network.ConnectedFor(Closed.Id), Closed.Inbox.IsEmpty(PeerChannel.Log), Open.Log.With(OneWayLine).Any())
             .Should()
             .Be((null, true, false));
     }
@@ -288,12 +290,7 @@ public sealed class CallBackTests : IAsyncDisposable
 
     private async Task StartAsync(TimeSpan connectTimeout)
     {
-        var events = new PeerEvents
-        {
-            OnOneWay = (_, reason) => _oneWay.TrySetResult(reason),
-            OnTwoWay = _ => _twoWay.TrySetResult(),
-            OnDisconnected = (_, _, _) => Interlocked.Increment(ref _disconnections),
-        };
+        var events = new PeerEvents { OnDisconnected = (_, _) => Interlocked.Increment(ref _disconnections) };
         var interval = TimeSpan.FromMilliseconds(100);
         _members.Add(
             await Member.StartAsync(1, events, options =>
@@ -307,16 +304,13 @@ public sealed class CallBackTests : IAsyncDisposable
             )
         );
         _members.Add(
-            await Member.StartAsync(
-                2,
-                new PeerEvents { OnOwnUrlUnreachable = peer => _told.TrySetResult(peer) },
-                options =>
-                    options with
-                    {
-                        Gate = _gateOfClosed,
-                        ConnectTimeout = Timeouts.Shorter,
-                        RedialAfter = Timeouts.Shorter,
-                    }
+            await Member.StartAsync(2, change: options =>
+                options with
+                {
+                    Gate = _gateOfClosed,
+                    ConnectTimeout = Timeouts.Shorter,
+                    RedialAfter = Timeouts.Shorter,
+                }
             )
         );
         Open.Network.SetPeer(Closed.Id, [$"http://127.0.0.1:{_closedPort}"]);
@@ -325,10 +319,13 @@ public sealed class CallBackTests : IAsyncDisposable
         Open.Start();
     }
 
+    private async Task<string?> OneWayReasonAsync() =>
+        (string?)(await Open.Log.FirstAsync(OneWayLine, Timeouts.Shorter))["error"];
+
     private Task UntilConnectedAsync() =>
         Until.TrueAsync(
             () =>
-                _oneWay.Task.IsCompleted
+                Open.Log.With(OneWayLine).Any()
                 && Open.CalledBackStreams == 2
                 && Open.Network.ConnectedFor(Closed.Id) is not null,
             Timeouts.Shorter

@@ -15,6 +15,8 @@ internal sealed class Member : IAsyncDisposable
 
     public PeerNetwork Network { get; }
 
+    public RecordingLogger Log => (RecordingLogger)Network.Options.Logger;
+
     public RecordingInbox Inbox { get; } = new();
 
     public GrpcHost Host { get; private set; } = null!;
@@ -41,6 +43,7 @@ internal sealed class Member : IAsyncDisposable
             Cluster = Cluster,
             Self = new MemberId(id),
             Seed = id,
+            Logger = new RecordingLogger(),
             ReconnectFirst = TimeSpan.FromMilliseconds(10),
             ReconnectMax = TimeSpan.FromMilliseconds(50),
         };

@@ -17,18 +17,14 @@ public sealed class PeerAddressTests
     [InlineData("http://a,b:2380")]
     public async Task StoredUrl_ThatCannotBeDialled_MakesTheMemberUnreachable(string url)
     {
-        var reason = new TaskCompletionSource<(MemberId, string)>();
-        await using var a = await Member.StartAsync(
-            1,
-            new PeerEvents { OnUnreachable = (member, why) => reason.TrySetResult((member, why)) }
-        );
+        await using var a = await Member.StartAsync(1);
         await using var b = await Member.StartAsync(_lost.Value);
         a.Network.SetPeer(_lost, [url]);
         a.Start();
         b.Start();
-        var (member, why) = await reason.Task.WaitAsync(Timeouts.Shortest);
-        member.Should().Be(_lost);
-        why.Should().Contain($"URL address does not have the form \"host:port\": {url}");
+        var line = await a.Log.FirstAsync("failed to reach the peer URL", Timeouts.Shortest);
+        line["remote-member-id"].Should().Be(_lost.ToString());
+        line["error"].As<string>().Should().Contain($"URL address does not have the form \"host:port\": {url}");
         (await a.Inbox.Unreachable.ReadAsync().AsTask().WaitAsync(Timeouts.Shortest)).Should().Be(_lost);
 
         // Gives the unreachable member a valid address, as an operator would.

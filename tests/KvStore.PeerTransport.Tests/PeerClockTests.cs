@@ -1,5 +1,3 @@
-using KvStore.Primitives;
-
 namespace KvStore.PeerTransport.Tests;
 
 public sealed class PeerClockTests
@@ -23,12 +21,7 @@ public sealed class PeerClockTests
     [Fact]
     public async Task Peer_WhoseClockIsAhead_IsReported()
     {
-        var reported = new TaskCompletionSource<(MemberId, double)>(TaskCreationOptions.RunContinuationsAsynchronously);
-        var events = new PeerEvents
-        {
-            OnClockDrift = (peer, drift) => reported.TrySetResult((peer, Math.Round(drift.TotalHours))),
-        };
-        await using var right = await Member.StartAsync(1, events, static options =>
+        await using var right = await Member.StartAsync(1, change: static options =>
             options with
             {
                 ProbeInterval = TimeSpan.FromMilliseconds(20),
@@ -43,7 +36,9 @@ public sealed class PeerClockTests
         right.Meet(ahead);
         right.Start();
         ahead.Start();
-        (await reported.Task.WaitAsync(TimeSpan.FromSeconds(30))).Should().Be((ahead.Id, 1));
+        var line = await right.Log.FirstAsync("prober found high clock drift", TimeSpan.FromSeconds(30));
+        line["remote-peer-id"].Should().Be(ahead.Id.ToString());
+        Math.Round(((TimeSpan)line["clock-drift"]!).TotalHours).Should().Be(1);
     }
 
     private sealed class HourAhead : TimeProvider

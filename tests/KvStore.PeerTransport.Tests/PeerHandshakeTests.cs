@@ -8,47 +8,53 @@ namespace KvStore.PeerTransport.Tests;
 /// <summary>The handshake refuses invalid peers, and both sides report the reason.</summary>
 public sealed class PeerHandshakeTests
 {
+    private const string RejectedByPeer = "a member rejected our connection";
+
+    /// <summary>
+    /// The start script of a widely used etcd container image looks for the "ID mismatch" log lines, and then replaces
+    /// the member's data. So KvStore must log the same lines.
+    /// </summary>
     [Fact]
     public async Task Cluster_Wrong_IsRefusedAndBothSidesSayWhy()
     {
-        var heard = new TaskCompletionSource<PeerAnswer>();
-        var said = new TaskCompletionSource<(EndPoint?, MemberId, PeerAnswer)>();
         var own = IPAddress.Parse("127.0.0.2");
-        await using var a = await Member.StartAsync(
-            1,
-            new PeerEvents { OnRefusedByPeer = (_, status) => heard.TrySetResult(status) },
-            options => options with { Cluster = new ClusterId(0xBAD), LocalAddress = own }
+        await using var a = await Member.StartAsync(1, change: options =>
+            options with
+            {
+                Cluster = new ClusterId(0xBAD),
+                LocalAddress = own,
+            }
         );
-        await using var b = await Member.StartAsync(
-            2,
-            new PeerEvents { OnRefused = (remote, from, why) => said.TrySetResult((remote, from, why)) }
-        );
+        await using var b = await Member.StartAsync(2);
         a.Meet(b);
         a.Start();
         b.Start();
-        var refusal = PeerAnswer.Refuse(PeerRefusal.OtherCluster, "cluster ID mismatch: remote bad, local c1");
-        (await heard.Task.WaitAsync(Timeouts.Shortest)).Should().Be(refusal);
-        var (remote, from, why) = await said.Task.WaitAsync(Timeouts.Shortest);
-        ((IPEndPoint)remote!).Address.Should().Be(own);
-        (from, why).Should().Be((a.Id, refusal));
+        const string reason = "cluster ID mismatch: remote bad, local c1";
+        (await a.Log.FirstAsync(RejectedByPeer, Timeouts.Shortest))["error"].Should().Be(reason);
+        var ignored = await a.Log.FirstAsync("request sent was ignored", Timeouts.Shortest);
+        ignored
+            .Text.Should()
+            .Be(
+                "Warning: request sent was ignored by remote peer due to cluster ID mismatch remote-peer-id=2 error=cluster ID mismatch"
+            );
+        var said = await b.Log.FirstAsync("rejected connection on peer endpoint", Timeouts.Shortest);
+        IPEndPoint.Parse((string)said["remote-addr"]!).Address.Should().Be(own);
+        (said["member"], said["error"]).Should().Be((a.Id.ToString(), reason));
         b.Inbox.IsEmpty(PeerChannel.Log).Should().BeTrue();
     }
 
     [Fact]
     public async Task Member_Wrong_IsRefused()
     {
-        var heard = new TaskCompletionSource<PeerAnswer>();
-        await using var a = await Member.StartAsync(
-            1,
-            new PeerEvents { OnRefusedByPeer = (_, status) => heard.TrySetResult(status) }
-        );
+        await using var a = await Member.StartAsync(1);
         await using var b = await Member.StartAsync(2);
         a.Network.SetPeer(new MemberId(3), b.Urls);
         a.Start();
         b.Start();
-        (await heard.Task.WaitAsync(Timeouts.Shortest))
-            .Should()
-            .Be(PeerAnswer.Refuse(PeerRefusal.OtherMember, "member ID mismatch: sent to 3, this is 2"));
+        var heard = await a.Log.FirstAsync(RejectedByPeer, Timeouts.Shortest);
+        heard["error"].Should().Be("member ID mismatch: sent to 3, this is 2");
+        var said = await b.Log.FirstAsync("ignored streaming request", Timeouts.Shortest);
+        said.Text.Should().Be("Warning: ignored streaming request; ID mismatch remote-peer-id-from=1");
     }
 
     /// <summary>
@@ -58,11 +64,7 @@ public sealed class PeerHandshakeTests
     [Fact]
     public async Task Member_RemovedAndReplacedAtItsAddress_IsNoLongerDialled()
     {
-        var refusals = 0;
-        await using var a = await Member.StartAsync(
-            1,
-            new PeerEvents { OnRefusedByPeer = (_, _) => Interlocked.Increment(ref refusals) }
-        );
+        await using var a = await Member.StartAsync(1);
         await using var successor = await Member.StartAsync(2);
         var removed = new MemberId(3);
         a.Network.RefuseStreamsOf(member => member == removed);
@@ -70,18 +72,15 @@ public sealed class PeerHandshakeTests
         successor.Start();
         a.Start();
         SpinWait.SpinUntil(() => a.Network.WasRemoved(removed), Timeouts.Shortest).Should().BeTrue();
-        (a.Network.TrySend(removed, PeerChannel.Control, new byte[1]), refusals).Should().Be((false, 0));
+        a.Network.TrySend(removed, PeerChannel.Control, new byte[1]).Should().BeFalse();
+        a.Log.With(RejectedByPeer).Should().BeEmpty();
     }
 
     [Fact]
     public async Task Member_Removed_IsCutOffAndTold()
     {
         // C1: a removed member gets an explicit "permanently removed".
-        var heard = new TaskCompletionSource<PeerAnswer>();
-        await using var a = await Member.StartAsync(
-            1,
-            new PeerEvents { OnRefusedByPeer = (_, status) => heard.TrySetResult(status) }
-        );
+        await using var a = await Member.StartAsync(1);
         await using var b = await Member.StartAsync(2);
         a.Meet(b);
         a.Start();
@@ -89,7 +88,7 @@ public sealed class PeerHandshakeTests
         await a.SendUntilTakenAsync(b, PeerChannel.Log, [1]).WaitAsync(Timeouts.Shortest);
         await b.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Shortest);
         b.Network.RemovePeer(a.Id);
-        (await heard.Task.WaitAsync(Timeouts.Shortest)).Should().Be(PeerAnswer.Removed);
+        (await a.Log.FirstAsync(RejectedByPeer, Timeouts.Shortest))["error"].Should().Be(RefusalTexts.Removed);
         b.Network.TrySend(a.Id, PeerChannel.Log, new byte[1]).Should().BeFalse();
     }
 

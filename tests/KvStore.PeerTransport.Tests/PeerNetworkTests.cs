@@ -103,23 +103,17 @@ public sealed class PeerNetworkTests
     public async Task Peer_NotThere_IsUnreachableAndFoundWhenItComes()
     {
         var down = new TaskCompletionSource();
-        var reason = new TaskCompletionSource<(MemberId, string)>();
         await using var a = await Member.StartAsync(
             1,
-            new PeerEvents
-            {
-                OnDisconnected = (_, _, _) => down.TrySetResult(),
-                OnUnreachable = (member, why) => reason.TrySetResult((member, why)),
-            }
+            new PeerEvents { OnDisconnected = (_, _) => down.TrySetResult() }
         );
         var b = await Member.StartAsync(2);
         var port = b.Host.Port;
         a.Meet(b);
         await b.DisposeAsync();
         a.Start();
-        var (unreached, why) = await reason.Task.WaitAsync(Timeouts.Shortest);
-        unreached.Should().Be(new MemberId(2));
-        why.Should().Contain("connection refused");
+        var line = await a.Log.FirstAsync("failed to reach", Timeouts.Shortest);
+        line.Text.Should().Match("Warning: failed to reach the peer URL remote-member-id=2 error=*connection refused*");
         (await a.Inbox.Unreachable.ReadAsync().AsTask().WaitAsync(Timeouts.Shortest)).Should().Be(new MemberId(2));
 
         await using var again = await Member.StartAsync(2, port: port);
@@ -134,17 +128,17 @@ public sealed class PeerNetworkTests
     [Fact]
     public async Task Peer_Restarts_IsLostAndConnectedAgain()
     {
-        var lost = new TaskCompletionSource<string>();
+        var lost = new TaskCompletionSource();
         // The test waits until the stream for log entries is disconnected, not just any stream. A frame that is sent
         // before that stream notices the restart would be lost.
         await using var a = await Member.StartAsync(
             1,
             new PeerEvents
             {
-                OnDisconnected = (_, channel, reason) =>
+                OnDisconnected = (_, channel) =>
                 {
                     if (channel == PeerChannel.Log)
-                        lost.TrySetResult(reason);
+                        lost.TrySetResult();
                 },
             }
         );
@@ -167,13 +161,46 @@ public sealed class PeerNetworkTests
             .Equal(new byte[] { 2 });
     }
 
+    /// <summary>These are etcd's lines, for which alerts and runbooks search.</summary>
+    [Fact]
+    public async Task Peer_WithSeveralStreams_BecomesActiveAndInactiveOnce()
+    {
+        await using var a = await Member.StartAsync(1);
+        var b = await Member.StartAsync(2);
+        PeerChannel[] channels = [PeerChannel.Control, PeerChannel.Log];
+        a.Meet(b);
+        b.Start();
+        a.Start();
+        foreach (var channel in channels)
+            await a.Log.FirstAsync(
+                $"Information: established TCP streaming connection with remote peer remote-peer-id=2 channel={channel}",
+                Timeouts.Shortest
+            );
+
+        await b.DisposeAsync();
+
+        foreach (var channel in channels)
+            await a.Log.FirstAsync(
+                $"Warning: lost TCP streaming connection with remote peer remote-peer-id=2 channel={channel} error=",
+                Timeouts.Shortest
+            );
+        var inactive = await a.Log.FirstAsync("peer became inactive", Timeouts.Shortest);
+        var changes = a.Log.With("peer became").Select(static line => line.Text);
+        changes
+            .Should()
+            .Equal(
+                "Information: peer became active peer-id=2",
+                $"Warning: peer became inactive (message send to peer failed) peer-id=2 error={inactive["error"]}"
+            );
+    }
+
     [Fact]
     public async Task SnapshotStream_Lost_DoesNotMakeThePeerUnreachable()
     {
         var lost = new TaskCompletionSource<PeerChannel>();
         await using var a = await Member.StartAsync(
             1,
-            new PeerEvents { OnDisconnected = (_, channel, _) => lost.TrySetResult(channel) }
+            new PeerEvents { OnDisconnected = (_, channel) => lost.TrySetResult(channel) }
         );
         // The receiver has a low limit on the frame size, and closes a stream that carries a larger frame.
         await using var b = await Member.StartAsync(2, change: options => options with { FrameBytesMax = 1_000 });

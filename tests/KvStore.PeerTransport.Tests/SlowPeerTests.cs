@@ -14,7 +14,6 @@ public sealed class SlowPeerTests : IDisposable
 
     private readonly TcpListener _slow = new(IPAddress.Loopback, 0);
     private readonly TaskCompletionSource _connected = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly TaskCompletionSource _stalled = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     public SlowPeerTests() => _slow.Start();
 
@@ -27,7 +26,11 @@ public sealed class SlowPeerTests : IDisposable
     {
         await using var member = await StartAsync(SlowUrl);
         using var first = await _slow.AcceptSocketAsync().WaitAsync(Timeouts.Usual);
-        await _stalled.Task.WaitAsync(Timeouts.Usual);
+        var stalled = await member.Log.FirstAsync(
+            "i/o timeout: the server's first answer takes too long",
+            Timeouts.Usual
+        );
+        stalled.Message.Should().Be("failed to reach the peer URL");
 
         await first.SendAsync(
             Encoding.ASCII.GetBytes(
@@ -55,15 +58,7 @@ public sealed class SlowPeerTests : IDisposable
 
     private async Task<Member> StartAsync(params string[] urls)
     {
-        var events = new PeerEvents
-        {
-            OnConnected = (_, _) => _connected.TrySetResult(),
-            OnUnreachable = (_, reason) =>
-            {
-                if (reason.Contains("i/o timeout: the server's first answer takes too long", StringComparison.Ordinal))
-                    _stalled.TrySetResult();
-            },
-        };
+        var events = new PeerEvents { OnConnected = (_, _) => _connected.TrySetResult() };
         var member = await Member.StartAsync(1, events, options =>
             options with
             {

@@ -2,6 +2,8 @@ using KvStore.Grpc.Server;
 using KvStore.Node;
 using KvStore.Primitives;
 using KvStore.StateMachine;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace KvStore.Api;
 
@@ -124,12 +126,13 @@ public sealed record ApiOptions
 
     public TopOptions Top { get; init; } = new();
 
-    public ServiceEvents Events { get; init; } = new();
+    /// <summary>Called on any thread, so it must be quick and must not throw.</summary>
+    public ILogger Logger { get; init; } = NullLogger.Instance;
 
     /// <summary>
     /// Counts the calls refused for overload. The middleware's memory budgets must share this object.
     /// </summary>
-    public LoadRefusals Refusals { get; init; } = new(TimeProvider.System, onRefused: null);
+    public LoadRefusals Refusals { get; init; } = new(TimeProvider.System, NullLogger.Instance);
 
     public required TimeProvider Time { get; init; }
 

@@ -57,12 +57,13 @@ public sealed class EtcdServices : IDisposable
             nodeCalls,
             peers,
             new StateAnswers(node, nodeCalls, measures.HashOfRevision, options.Time),
-            options.Time
+            options.Time,
+            options.Logger
         );
-        Corruption = new CorruptionCheck(node, nodeCalls, Comparison, options.Time);
-        Digests = new DigestCheck(node, Comparison, options.Time);
+        Corruption = new CorruptionCheck(node, nodeCalls, Comparison, options);
+        Digests = new DigestCheck(node, Comparison, options.Time, options.Logger);
         var fitting = new FittingSnapshots(node, peers, options);
-        NonVoter = new NonVoterGuard(node, quota.Keys, fitting);
+        NonVoter = new NonVoterGuard(node, quota.Keys, fitting, options.Logger);
         PeerCalls = new PeerCalls(leader, leases, Comparison.Answers, promotion, progress, NonVoter, fitting);
         Refusals = options.Refusals;
         Table = new GrpcServiceTable { NewCall = static start => new EtcdCall(start) };

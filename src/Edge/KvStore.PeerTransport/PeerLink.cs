@@ -206,9 +206,18 @@ internal sealed class PeerLink : IAsyncDisposable
         }
 
         if (failure is null && wasOneWay)
-            Events.OnTwoWay?.Invoke(Member);
+            Options.Logger.Info(
+                "the peer URL of a member can be reached again",
+                ("member", Options.NameOf(Member)),
+                ("remote-peer-id", Member.ToString())
+            );
         else if (failure is not null && !wasOneWay && Counters.IsOneWay)
-            Events.OnOneWay?.Invoke(Member, ReasonOf(failure));
+            Options.Logger.Warn(
+                "cannot connect to the peer URL of a member, which serves over its own connections; check its firewall and its address, and that no HTTP proxy is in between",
+                ("member", Options.NameOf(Member)),
+                ("remote-peer-id", Member.ToString()),
+                ("error", ReasonOf(failure))
+            );
     }
 
     /// <summary>
@@ -241,7 +250,11 @@ internal sealed class PeerLink : IAsyncDisposable
                 PeerClock.HighDrift(answer.Span, sent, Options.Time.GetUtcNow()) is { } drift
                 && _driftReports.ShouldLog(out _)
             )
-                Events.OnClockDrift?.Invoke(Member, drift);
+                Options.Logger.Warn(
+                    "prober found high clock drift",
+                    ("remote-peer-id", Member.ToString()),
+                    ("clock-drift", drift)
+                );
         }
         catch (GrpcException failure)
         {

@@ -24,6 +24,8 @@ internal sealed class PeerReceiver(PeerNetwork transport)
     // frame; the inbox's thread handles thousands of messages in that time.
     private static readonly TimeSpan _inboxRetryDelay = TimeSpan.FromMilliseconds(1);
 
+    private readonly PeerRefusalLog _refusals = new(transport.Options.Logger, transport.Options.Time);
+
     private readonly ConcurrentDictionary<string, (PeerCallHandler Handler, bool IsOpenToStrangers)> _handlers = new(
         StringComparer.Ordinal
     );
@@ -303,7 +305,11 @@ internal sealed class PeerReceiver(PeerNetwork transport)
             await AcceptAsync(header, remote: null, isCall: false, cancelled);
             var isOneWay = header(PeerHandshake.OneWayHeader) is not null;
             if (!Interlocked.Exchange(ref wasToldOneWay, isOneWay) && isOneWay)
-                transport.Events.OnOwnUrlUnreachable?.Invoke(peer);
+                transport.Options.Logger.Warn(
+                    "another member cannot connect to this member's peer URL; check the firewall and --listen-peer-urls",
+                    ("member", transport.Options.NameOf(peer)),
+                    ("remote-peer-id", peer.ToString())
+                );
             return PeerClock.Answer(transport.Options.Time.GetUtcNow());
         }).RunAsync(stream, ended);
     }
@@ -358,7 +364,7 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         if (verdict.IsOK && transport.WasRemoved(read!.From))
             verdict = PeerAnswer.Removed;
         if (!verdict.IsOK)
-            transport.Events.OnRefused?.Invoke(remote, read?.From ?? MemberId.None, verdict);
+            _refusals.OnRefused(remote, read?.From ?? MemberId.None, verdict);
         return (verdict, read!);
     }
 }

@@ -1,8 +1,10 @@
 using System.Threading.Channels;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
+using KvStore.Grpc.Server;
 using KvStore.Platform;
 using KvStore.Primitives;
+using Microsoft.Extensions.Logging;
 
 namespace KvStore.PeerTransport;
 
@@ -48,6 +50,10 @@ internal sealed class PeerStream
 
     public TimeSpan? ConnectedFor =>
         IsConnected ? _link.Options.Time.GetElapsedTime(Interlocked.Read(ref _acceptedAt)) : null;
+
+    private ILogger Logger => _link.Options.Logger;
+
+    private string PeerId => _link.Member.ToString();
 
     public bool TrySend(ReadOnlyMemory<byte> frame)
     {
@@ -369,6 +375,14 @@ internal sealed class PeerStream
         Volatile.Write(ref _isConnected, true);
         _link.Options.Gate?.OnAnswer(_link.Member, PeerAnswer.Accepted);
         _link.Events.OnConnected?.Invoke(_link.Member, _channel);
+        Logger.Info(
+            "established TCP streaming connection with remote peer",
+            ("remote-peer-id", PeerId),
+            ("channel", _channel.ToString())
+        );
+        // Log this only for the control stream, so that it appears once for each peer.
+        if (_channel == PeerChannel.Control)
+            Logger.Info("peer became active", ("peer-id", PeerId));
     }
 
     private void OnLost(in PeerAnswer answer, bool wasAccepted)
@@ -383,20 +397,49 @@ internal sealed class PeerStream
         if (end.Code is StatusCode.FailedPrecondition or StatusCode.PermissionDenied)
         {
             if (_lastRefusal != end)
-                _link.Events.OnRefusedByPeer?.Invoke(_link.Member, answer);
+                LogRefusal(answer);
             _lastRefusal = end;
             _link.Options.Gate?.OnAnswer(_link.Member, answer);
         }
         else if (!wasAccepted && _channel == PeerChannel.Control && end.Message != _lastFailure)
         {
-            // Only the control stream raises the event below, because all streams to a peer fail together.
+            // Only the control stream logs the line below, because all streams to a peer fail together.
             _lastFailure = end.Message;
-            _link.Events.OnUnreachable?.Invoke(_link.Member, end.Message);
+            Logger.Warn("failed to reach the peer URL", ("remote-member-id", PeerId), ("error", end.Message));
         }
 
         if (wasAccepted)
-            _link.Events.OnDisconnected?.Invoke(_link.Member, _channel, end.Message);
+            OnDisconnected(end.Message);
         ReportLoss();
+    }
+
+    private void LogRefusal(in PeerAnswer answer)
+    {
+        // Start scripts delete the data of a member that logs its removal, so an unproven one is reworded.
+        var reason =
+            answer.Refusal == PeerRefusal.RemovedOrLeftBehind
+                ? "that member has removed this one, or was recovered or forced into a new cluster without it"
+                : answer.Status.Message;
+        Logger.Warn("a member rejected our connection", ("member", PeerId), ("error", reason));
+        if (answer.Refusal == PeerRefusal.OtherCluster)
+            Logger.Warn(
+                "request sent was ignored by remote peer due to cluster ID mismatch",
+                ("remote-peer-id", PeerId),
+                ("error", RefusalTexts.OtherCluster)
+            );
+    }
+
+    private void OnDisconnected(string reason)
+    {
+        _link.Events.OnDisconnected?.Invoke(_link.Member, _channel);
+        Logger.Warn(
+            "lost TCP streaming connection with remote peer",
+            ("remote-peer-id", PeerId),
+            ("channel", _channel.ToString()),
+            ("error", reason)
+        );
+        if (_channel == PeerChannel.Control)
+            Logger.Warn("peer became inactive (message send to peer failed)", ("peer-id", PeerId), ("error", reason));
     }
 
     /// <summary>

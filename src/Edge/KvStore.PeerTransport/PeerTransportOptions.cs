@@ -2,6 +2,8 @@ using System.Net;
 using KvStore.Grpc.Client;
 using KvStore.Platform;
 using KvStore.Primitives;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace KvStore.PeerTransport;
 
@@ -122,6 +124,12 @@ public sealed record PeerTransportOptions
     public ulong Seed { get; init; } = 1;
 
     public TimeProvider Time { get; init; } = TimeProvider.System;
+
+    /// <summary>Gets etcd's lines where etcd has one, because alerts search for them. Any thread.</summary>
+    public ILogger Logger { get; init; } = NullLogger.Instance;
+
+    /// <summary>Describes a peer in the log.</summary>
+    public Func<MemberId, string> NameOf { get; init; } = static peer => peer.ToString();
 
     internal long QueueBytesMax(PeerChannel channel) =>
         channel switch

@@ -26,14 +26,14 @@ internal sealed class AuthHost : IAsyncDisposable
 
     public ApiHost Api { get; }
 
-    public static async Task<AuthHost> StartAsync(CallerSecurity? security = null, AuditTrail? audit = null)
+    public static async Task<AuthHost> StartAsync(
+        CallerSecurity? security = null,
+        AuditTrail? audit = null,
+        ApiOptions? options = null
+    )
     {
-        var options = new ApiOptions
-        {
-            Time = TimeProvider.System,
-            TickInterval = TimeSpan.FromMilliseconds(10),
-            Audit = audit,
-        };
+        options ??= new ApiOptions { Time = TimeProvider.System };
+        options = options with { TickInterval = TimeSpan.FromMilliseconds(10), Audit = audit };
         var calls = new PendingCalls(options);
         security ??= ApiHost.SecurityWith(new SimpleTokens(options.Time, TimeSpan.FromMinutes(5)));
         var host = new AuthHost(

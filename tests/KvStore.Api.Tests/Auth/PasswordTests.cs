@@ -1,3 +1,5 @@
+using KvStore.Grpc.Server;
+using KvStore.Grpc.Testing;
 using KvStore.Platform;
 using KvStore.Protocol.Auth;
 using KvStore.Protocol.Etcd;
@@ -170,12 +172,11 @@ public sealed class PasswordTests
     [Fact]
     public async Task Refusal_IsToldTheOperatorWithItsReason()
     {
-        var reasons = new System.Collections.Concurrent.ConcurrentQueue<string>();
-        var security = ApiHost.SecurityWith(new SimpleTokens(TimeProvider.System, TimeSpan.FromMinutes(5))) with
-        {
-            OnRefused = (user, reason) => reasons.Enqueue($"{user} {reason}"),
-        };
-        await using var host = await AuthHost.StartAsync(security);
+        var time = new FakeTimeProvider();
+        var log = new RecordingLogger();
+        // Time passes after each line, so that the throttle hides no refusal.
+        log.Logged += (_, _) => time.Advance(LogThrottle.Interval);
+        await using var host = await AuthHost.StartAsync(options: new ApiOptions { Time = time, Logger = log });
         await host.CallAsync<AuthUserAddResponse>(
             "root",
             "Auth/UserAdd",
@@ -228,7 +229,8 @@ public sealed class PasswordTests
         )
             .Should()
             .Be(failed);
-        reasons
+        log.With("invalid authentication was requested")
+            .Select(static line => $"{line["user"]} {line["reason"]}")
             .Should()
             .Equal(
                 "plain WrongPassword",
@@ -236,6 +238,28 @@ public sealed class PasswordTests
                 "cert UserWithoutPassword",
                 " InvalidToken",
                 new string('x', 128) + "… UnknownUser"
+            );
+    }
+
+    /// <summary>Anybody can guess passwords, so failed logins must show in the log without flooding it.</summary>
+    [Fact]
+    public async Task RefusedLogIns_AreLoggedAtALimitedRate()
+    {
+        var time = new FakeTimeProvider();
+        var log = new RecordingLogger();
+        await using var host = await ApiHost.StartAsync(new ApiOptions { Time = time, Logger = log });
+        var identity = host.Services.Calls.Identity;
+
+        for (var i = 0; i < 1000; i++)
+            identity.LogRefusal("guest", AuthRefusalReason.UnknownUser);
+        time.Advance(LogThrottle.Interval);
+        identity.LogRefusal("root", AuthRefusalReason.WrongPassword);
+
+        log.Lines.Select(static line => line.Text)
+            .Should()
+            .Equal(
+                "Warning: invalid authentication was requested user=guest reason=UnknownUser refused=1",
+                "Warning: invalid authentication was requested user=root reason=WrongPassword refused=1001"
             );
     }
 

@@ -1,3 +1,4 @@
+using KvStore.Grpc.Testing;
 using KvStore.StateMachine;
 
 namespace KvStore.Api.Tests;
@@ -62,10 +63,9 @@ public sealed class SimpleTokensTests
     public async Task Assign_BeyondTheLimit_ToleratesRemovalsOnAnotherThread()
     {
         var evictions = 0;
-        using var tokens = new SimpleTokens(_time, TimeSpan.FromSeconds(300), countMax: 4)
-        {
-            OnEvicted = () => evictions++,
-        };
+        var log = new RecordingLogger();
+        log.Logged += (_, _) => evictions++;
+        using var tokens = new SimpleTokens(_time, TimeSpan.FromSeconds(300), countMax: 4) { Logger = log };
         var assigning = Task.Run(() =>
         {
             for (var i = 0; evictions < 200_000; i++)

@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using KvStore.Grpc.Testing;
 using KvStore.Primitives;
 using KvStore.Protocol.Etcd;
 using KvStore.StateMachine;
@@ -14,14 +15,11 @@ public sealed class AutoCompactionTests
     public async Task Run_AfterAFailure_DoesNotWaitForAnotherPeriod()
     {
         var time = new FakeTimeProvider();
-        var options = new ApiOptions { Time = time };
+        var log = new RecordingLogger();
+        var options = new ApiOptions { Time = time, Logger = log };
         await using var host = await ApiHost.StartAsync(options);
         host.Member.Apply(CommandKind.Put, new PutRequest { Key = ByteString.CopyFromUtf8("key") });
-        var compacted = new TaskCompletionSource<Revision>(TaskCreationOptions.RunContinuationsAsynchronously);
-        var compaction = new AutoCompaction(host.Member, host.Services.Calls, options)
-        {
-            OnCompacted = (revision, _) => compacted.TrySetResult(revision),
-        };
+        var compaction = new AutoCompaction(host.Member, host.Services.Calls, options);
         using var stopping = new CancellationTokenSource();
         var failing = compaction.RunAsync(Begin, stopping.Token);
         host.Member.BeforeNextView = static () => throw new InvalidOperationException();
@@ -32,9 +30,27 @@ public sealed class AutoCompactionTests
         var running = compaction.RunAsync(Begin, stopping.Token);
         time.Advance(_period / 10);
 
-        (await compacted.Task.WaitAsync(Timeouts.Usual)).Should().Be(new Revision(2));
+        (await log.FirstAsync("completed auto", Timeouts.Usual))["revision"].Should().Be(2L);
         await stopping.CancelAsync();
         await running;
+    }
+
+    /// <summary>These are etcd's lines, for which alerts and runbooks search.</summary>
+    [Fact]
+    public void Compaction_IsLoggedWithItsRetention()
+    {
+        var log = new RecordingLogger();
+        var took = TimeSpan.FromSeconds(2);
+
+        CompactionSchedule.ByTime(TimeSpan.FromHours(5), TimeSpan.Zero).LogCompleted(log, new Revision(9), took);
+        CompactionSchedule.ByRevision(1000).LogCompleted(log, new Revision(9), took);
+
+        log.Lines.Select(static line => line.Text)
+            .Should()
+            .Equal(
+                "Information: completed auto periodic compaction revision=9 compact-period=05:00:00 took=00:00:02",
+                "Information: completed auto revision compaction revision=9 revision-compaction-retention=1000 took=00:00:02"
+            );
     }
 
     private static CompactionSchedule Begin(TimeSpan now) => CompactionSchedule.ByTime(_period, now);

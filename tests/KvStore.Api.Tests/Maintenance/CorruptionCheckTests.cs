@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using KvStore.Grpc;
+using KvStore.Grpc.Testing;
 using KvStore.Primitives;
 using KvStore.Protocol.Etcd;
 using StatusCode = KvStore.Grpc.StatusCode;
@@ -14,14 +15,18 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
 {
     private static readonly MemberId _other = new(0xB);
     private static readonly MemberId _third = new(0xC);
-    private readonly List<MemberId> _told = [];
+    private readonly RecordingLogger _log = new();
     private ApiHost _host = null!;
     private CorruptionCheck _check = null!;
     private HashKVResponse _own = null!;
 
+    private IEnumerable<MemberId> Told =>
+        _log.With("raised the CORRUPT alarm")
+            .Select(static line => new MemberId(Convert.ToUInt64((string?)line["member"], 16)));
+
     public async ValueTask InitializeAsync()
     {
-        _host = await ApiHost.StartAsync();
+        _host = await ApiHost.StartAsync(new ApiOptions { Time = TimeProvider.System, Logger = _log });
         var self = _host.Member.Status.Members.Single();
         _host.Member.Status = _host.Member.Status with
         {
@@ -30,7 +35,6 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         await _host.CallAsync<PutResponse>("KV/Put", KvServiceTests.Put("k", "v"));
         _own = await _host.CallAsync<HashKVResponse>("Maintenance/HashKV", new HashKVRequest());
         _check = _host.Services.Corruption;
-        _check.OnCorrupt = (member, _) => _told.Add(member);
     }
 
     public async ValueTask DisposeAsync() => await _host.DisposeAsync();
@@ -40,20 +44,21 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
     {
         Answer(other: _own.Hash, third: _own.Hash);
         await _check.CheckAsync(atCompaction: false, default);
-        _told.Should().BeEmpty();
+        Told.Should().BeEmpty();
         (await _check.CheckSelfAsync(default)).Should().BeNull();
     }
 
     [Fact]
     public async Task Check_ThatFindsNothing_SaysWhomItCompared()
     {
-        var runs = new List<CorruptionCheckRun>();
-        _check.OnChecked = runs.Add;
         Answer(other: _own.Hash, third: null);
         await _check.CheckAsync(atCompaction: false, default);
-        runs.Select(static run => (run.Revision.Value, run.PeersChecked, run.PeersSkipped))
-            .Should()
-            .Equal((_own.HashRevision, 1, 1));
+        _log.Lines.Should()
+            .ContainSingle()
+            .Which.Text.Should()
+            .Match(
+                $"Information: finished peer corruption check revision={_own.HashRevision} number-of-peers-checked=1 number-of-peers-skipped=1 took=*"
+            );
     }
 
     [Fact]
@@ -62,7 +67,7 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         Answer(other: _own.Hash, third: _own.Hash + 1);
         await _check.CheckAsync(atCompaction: false, default);
         await _check.CheckAsync(atCompaction: false, default);
-        _told.Should().Equal(_third);
+        Told.Should().Equal(_third);
         var alarms = await _host.CallAsync<AlarmResponse>("Maintenance/Alarm", new AlarmRequest());
         alarms.Alarms.Should().Equal(new AlarmMember { MemberID = _third.Value, Alarm = AlarmType.Corrupt });
         // Writes are now refused, and a healthy member still serves reads.
@@ -80,7 +85,7 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
     {
         Answer(other: 5, third: 5);
         await _check.CheckAsync(atCompaction: false, default);
-        _told.Should().Equal(_host.Member.Status.Self);
+        Told.Should().Equal(_host.Member.Status.Self);
     }
 
     /// <summary>
@@ -91,10 +96,10 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
     {
         Answer(other: 5, third: null);
         await _check.CheckAsync(atCompaction: false, default);
-        _told.Should().Equal(MemberId.None);
+        Told.Should().Equal(MemberId.None);
         Answer(other: 5, third: 5);
         await _check.CheckAsync(atCompaction: false, default);
-        _told.Should().Equal(MemberId.None, _host.Member.Status.Self);
+        Told.Should().Equal(MemberId.None, _host.Member.Status.Self);
     }
 
     [Fact]
@@ -102,7 +107,7 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
     {
         Answer(other: 5, third: 6);
         await _check.CheckAsync(atCompaction: false, default);
-        _told.Should().Equal(MemberId.None);
+        Told.Should().Equal(MemberId.None);
     }
 
     [Fact]
@@ -116,7 +121,7 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
                 ? throw new GrpcException(StatusCode.OutOfRange, "a future revision")
                 : answer!(to, method, request);
         await _check.CheckAsync(atCompaction: false, default);
-        _told.Should().Equal(_other);
+        Told.Should().Equal(_other);
     }
 
     /// <summary>
@@ -139,7 +144,7 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         _host.Peers.Answer = (to, _, _) =>
             new HashKVResponse(_own) { Hash = learners.Contains(to) ? _own.Hash : 5 }.ToByteArray();
         await _check.CheckAsync(atCompaction: false, default);
-        _told.Should().BeEquivalentTo([status.Self, .. learners]);
+        Told.Should().BeEquivalentTo([status.Self, .. learners]);
     }
 
     [Fact]
@@ -154,7 +159,7 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
     {
         Answer(other: null, third: _own.Hash + 1, compacted: 9);
         await _check.CheckAsync(atCompaction: false, default);
-        _told.Should().BeEmpty();
+        Told.Should().BeEmpty();
         (await _check.CheckSelfAsync(default)).Should().BeNull();
     }
 
@@ -176,7 +181,7 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         Answer(other: null, third: _own.Hash, compacted: _own.CompactRevision);
         await _check.CheckAsync(atCompaction: true, default);
         _check.HasNewCompaction().Should().BeFalse();
-        _told.Should().BeEmpty();
+        Told.Should().BeEmpty();
     }
 
     /// <summary>The CORRUPT alarm forbids compactions, so no later compaction would trigger another check.</summary>
@@ -197,7 +202,7 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         _host.Peers.Answer = (to, _, _) =>
             new HashKVResponse(_own) { Hash = to == _third ? _own.Hash + 1 : _own.Hash }.ToByteArray();
         await _check.CheckAsync(atCompaction: true, default);
-        _told.Should().Equal(MemberId.None, _third);
+        Told.Should().Equal(MemberId.None, _third);
         _check.HasNewCompaction().Should().BeFalse();
     }
 

@@ -2,6 +2,7 @@ using System.Text;
 using System.Text.RegularExpressions;
 using Google.Protobuf;
 using KvStore.Grpc;
+using KvStore.Grpc.Testing;
 using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol.Auth;
@@ -19,17 +20,22 @@ namespace KvStore.Api.Tests;
 public sealed class MemberComparisonTests : IAsyncLifetime
 {
     private static readonly MemberId[] _ids = [new(0xA), new(0xB), new(0xC)];
-    private readonly List<(MemberId Member, string Table, string? Record)> _found = [];
-    private readonly List<string> _aligned = [];
+    private readonly RecordingLogger _log = new();
     private readonly List<string> _methods = [];
     private ApiHost[] _hosts = [];
     private MemberId _away;
 
     private ApiHost Leader => _hosts[0];
 
+    private IEnumerable<LogLine> Found => _log.With("raised the CORRUPT alarm");
+
+    private IEnumerable<string> Aligned =>
+        _log.With("different hashes").SelectMany(static line => (IEnumerable<string>)line["users"]!);
+
     public async ValueTask InitializeAsync()
     {
-        _hosts = await Task.WhenAll(_ids.Select(static _ => ApiHost.StartAsync()));
+        var options = new ApiOptions { Time = TimeProvider.System, Logger = _log };
+        _hosts = await Task.WhenAll(ApiHost.StartAsync(options), ApiHost.StartAsync(), ApiHost.StartAsync());
         foreach (var (host, id) in _hosts.Zip(_ids))
             host.Member.Status = host.Member.Status with
             {
@@ -44,9 +50,6 @@ public sealed class MemberComparisonTests : IAsyncLifetime
                 ? throw new GrpcException(StatusCode.Unavailable, "away")
                 : await _hosts[Array.IndexOf(_ids, to)].Services.PeerCalls.AnswerAsync(method, request);
         };
-        Leader.Services.Corruption.OnCorrupt = (member, difference) =>
-            _found.Add((member, difference.Table, difference.Record));
-        Leader.Services.Comparison.OnAligned = _aligned.AddRange;
     }
 
     public async ValueTask DisposeAsync()
@@ -63,8 +66,8 @@ public sealed class MemberComparisonTests : IAsyncLifetime
     {
         Each((member, i) => AddUsers(member, ("alice", hashes.Split(' ')[i]), ("bob", "same")));
         await CheckAsync();
-        _found.Should().BeEmpty();
-        _aligned.Should().Equal("alice");
+        Found.Should().BeEmpty();
+        Aligned.Should().Equal("alice");
         Hashes("alice").Should().Equal(expected, expected, expected);
         _hosts.Select(static host => host.Member.Auth.Revision.Value).Should().Equal(3, 3, 3);
     }
@@ -96,7 +99,7 @@ public sealed class MemberComparisonTests : IAsyncLifetime
                 AddUsers(member, [.. Enumerable.Range(0, 2100).Select(user => ($"u{user:d4}", $"salt{i}"))])
         );
         await CheckAsync();
-        _aligned.Should().HaveCount(2100);
+        Aligned.Should().HaveCount(2100);
         Hashes("u2099").Should().Equal("salt0", "salt0", "salt0");
     }
 
@@ -106,7 +109,7 @@ public sealed class MemberComparisonTests : IAsyncLifetime
         Each(static (member, i) => AddUsers(member, ("alice", $"salt{i}")));
         _away = _ids[2];
         await CheckAsync();
-        _found.Should().BeEmpty();
+        Found.Should().BeEmpty();
         Hashes("alice").Should().Equal("salt0", "salt1", "salt2");
     }
 
@@ -166,7 +169,7 @@ public sealed class MemberComparisonTests : IAsyncLifetime
     {
         Each(RepeatChange);
         await CheckAsync();
-        _found.Should().BeEmpty();
+        Found.Should().BeEmpty();
         _hosts.Select(static host => host.Member.Auth.Revision.Value).Should().Equal(4, 4, 4);
     }
 
@@ -214,8 +217,8 @@ public sealed class MemberComparisonTests : IAsyncLifetime
                     Grant(member, end.ToString());
             }
         );
-        (await CheckAsync()).PeersChecked.Should().Be(2);
-        _found.Should().BeEmpty();
+        (await CheckAsync()).Should().Be(2);
+        Found.Should().BeEmpty();
     }
 
     [Theory]
@@ -266,7 +269,9 @@ public sealed class MemberComparisonTests : IAsyncLifetime
             }
         );
         await CheckAsync();
-        _found.Should().Equal((_ids[2], table, record));
+        var found = Found.Should().ContainSingle().Subject;
+        found["member"].Should().Be(_ids[2].ToString());
+        found["difference"].As<string>().Should().EndWith($" in the table {table}, first in the record {record}");
         Leader.Member.Applied.IsNamedCorrupt(_ids[2]).Should().BeTrue();
     }
 
@@ -283,7 +288,7 @@ public sealed class MemberComparisonTests : IAsyncLifetime
         Each(static (member, i) => AddUsers(member, ("alice", $"salt{i}")));
         Leader.Peers.Features = PeerFeatures.All & ~PeerFeatures.ComparedTables;
         var proposals = Leader.Member.Proposals;
-        (await CheckAsync()).PeersChecked.Should().Be(2);
+        (await CheckAsync()).Should().Be(2);
         _methods.Should().Equal("hashkv", "hashkv");
         Leader.Member.Proposals.Should().Be(proposals);
     }
@@ -350,8 +355,6 @@ public sealed class MemberComparisonTests : IAsyncLifetime
     [Fact]
     public async Task Digest_ThatDiffers_IsReportedOnce_WithoutAnAlarm_UntilTheDigestsMatchAgain()
     {
-        var changes = new List<(MemberId, bool)>();
-        Leader.Services.Digests.OnChanged = (voter, verdict) => changes.Add((voter, verdict.Differs));
         Each(static (member, _) => RestartDigest(member));
         while (Leader.Member.Applied.Digest[^1].Index.Value % 8 != 0)
             Each(static (member, _) => AddUsers(member, ("alice", "same")));
@@ -373,7 +376,13 @@ public sealed class MemberComparisonTests : IAsyncLifetime
         // although the members still have different users.
         Each(static (member, _) => RestartDigest(member));
         (await CompareDigestsAsync()).Should().Equal("b 0", "c 0");
-        changes.Should().Equal((_ids[2], true), (_ids[2], false));
+        _log.Lines.Select(static line => line.Text)
+            .Should()
+            .SatisfyRespectively(
+                static line =>
+                    line.Should().Match("Error: this member and a peer have different data;* remote-peer-id=c *"),
+                static line => line.Should().Match("Warning: the digests * match again;* remote-peer-id=c *")
+            );
     }
 
     [Theory]
@@ -450,12 +459,12 @@ public sealed class MemberComparisonTests : IAsyncLifetime
     private IEnumerable<string> Hashes(string user) =>
         _hosts.Select(host => Encoding.ASCII.GetString(host.Member.Auth.FindUser(user)!.PasswordHash.Span));
 
-    private async Task<CorruptionCheckRun> CheckAsync()
+    /// <summary>Returns the number of peers that the check has compared.</summary>
+    private async Task<int> CheckAsync()
     {
-        var runs = new List<CorruptionCheckRun>();
         Leader.Member.Followers = [_hosts[1].Member, _hosts[2].Member];
-        Leader.Services.Corruption.OnChecked = runs.Add;
         await Leader.Services.Corruption.CheckAsync(atCompaction: false, default);
-        return runs.Single();
+        var end = _log.With("corruption check").Last();
+        return end.Fields.Count == 0 ? 0 : (int)end["number-of-peers-checked"]!;
     }
 }

@@ -1,3 +1,4 @@
+using KvStore.Grpc.Testing;
 using KvStore.Platform;
 using KvStore.Protocol.Etcd;
 using KvStore.Simulation;
@@ -49,12 +50,12 @@ public sealed class SnapshotEndTests
     [Fact]
     public async Task Snapshot_WhoseCopyFails_IsReportedWithTheCause()
     {
-        var causes = new List<string>();
+        var log = new RecordingLogger();
         var options = new ApiOptions
         {
             Time = TimeProvider.System,
             TickInterval = TimeSpan.FromMilliseconds(10),
-            Events = new() { OnSnapshotFailed = causes.Add },
+            Logger = log,
         };
         var calls = new PendingCalls(options);
         var node = new SingleNode(calls);
@@ -68,6 +69,7 @@ public sealed class SnapshotEndTests
 
         await host.RefusalAsync("Maintenance/Snapshot", new SnapshotRequest());
 
-        causes.Should().ContainSingle().Which.Should().Contain("a bad sector");
+        var failed = log.With("failed to send database snapshot to client").Should().ContainSingle().Subject;
+        failed["error"].As<string>().Should().Contain("a bad sector");
     }
 }

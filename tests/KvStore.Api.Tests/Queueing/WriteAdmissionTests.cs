@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
+using KvStore.Grpc.Testing;
 using KvStore.Node;
 using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
@@ -31,11 +32,13 @@ public sealed class WriteAdmissionTests : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
+        var log = new RecordingLogger();
+        log.Logged += (_, line) => OnFirstRefusal(line);
         var options = new ApiOptions
         {
             Time = _time,
             SweepInterval = Timeout.InfiniteTimeSpan,
-            Refusals = new LoadRefusals(_time, (overload, _) => OnFirstRefusal(overload)),
+            Refusals = new LoadRefusals(_time, log),
             // The reserve of this floor is too small for any write.
             WindowFloorBytes = 64 << 10,
             Memory = new() { QueueBytesMax = QueueBytes },
@@ -352,9 +355,9 @@ public sealed class WriteAdmissionTests : IAsyncLifetime
         return bulk;
     }
 
-    private void OnFirstRefusal(Overload overload)
+    private void OnFirstRefusal(LogLine line)
     {
-        _causes.Add(overload.Cause);
+        _causes.Add((string)line["cause"]!);
         _duringFirstRefusal?.Invoke();
     }
 

@@ -1,6 +1,7 @@
 using KvStore.Api;
 using KvStore.Grpc.Server;
 using KvStore.Node;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace KvStore.Server.Tests;
 
@@ -10,7 +11,7 @@ public sealed class SlowRequestsTests
     private readonly FakeTimeProvider _time = new();
     private readonly LoadRefusals _refusals;
 
-    public SlowRequestsTests() => _refusals = new LoadRefusals(_time, onRefused: null);
+    public SlowRequestsTests() => _refusals = new LoadRefusals(_time, NullLogger.Instance);
 
     [Fact]
     public void ThousandsOfSlowRequests_AreAllCounted_AndFiveAreLoggedPerInterval() =>

@@ -1,5 +1,4 @@
 using KvStore.Api;
-using KvStore.Grpc.Server;
 using KvStore.StateMachine;
 using Serilog;
 
@@ -16,19 +15,20 @@ internal sealed class AuthSetup : IDisposable
     private readonly SigningFiles? _files;
     private readonly string _fingerprint;
     private readonly ILogger _logger;
-    private readonly LogThrottle _refusals;
 
     public AuthSetup(ServerOptions options, ILogger logger, TimeProvider time)
     {
         var auth = options.Auth;
         _logger = logger;
-        _refusals = new LogThrottle(time);
         _files = auth.SigningFiles;
         _fingerprint = auth.SigningFingerprint;
         if (auth.SigningKey is { } key)
             _signed = new JwtTokens(key, time, auth.SignedLifetime);
         else
-            _simple = new SimpleTokens(time, auth.SimpleLifetime, options.Memory.Tokens()) { OnEvicted = OnEvicted };
+            _simple = new SimpleTokens(time, auth.SimpleLifetime, options.Memory.Tokens())
+            {
+                Logger = new EdgeLogger(logger),
+            };
         if (auth.BcryptCostIsCorrected)
             logger.Warn("invalid --bcrypt-cost; using the default", ("cost", auth.BcryptCost));
         Security = new CallerSecurity
@@ -38,7 +38,6 @@ internal sealed class AuthSetup : IDisposable
             UsesCertificates = options.ClientTls.ClientCertificateDemanded,
             BcryptCost = auth.BcryptCost,
             PasswordBytesMin = auth.PasswordBytesMin,
-            OnRefused = OnRefused,
         };
     }
 
@@ -64,23 +63,5 @@ internal sealed class AuthSetup : IDisposable
     {
         _simple?.Dispose();
         _signed?.Dispose();
-    }
-
-    private void OnEvicted() =>
-        _logger.Warn(
-            "too many simple tokens; the least recently used ones are no longer valid",
-            ("advice", "reuse tokens, lower --auth-token-ttl, or use JWTs with --auth-token")
-        );
-
-    // The log lines are limited, because anyone who reaches the port can guess passwords.
-    private void OnRefused(string user, AuthRefusalReason reason)
-    {
-        if (_refusals.ShouldLog(out var refused))
-            _logger.Warn(
-                "invalid authentication was requested",
-                ("user", user),
-                ("reason", reason.ToString()),
-                ("refused", refused)
-            );
     }
 }

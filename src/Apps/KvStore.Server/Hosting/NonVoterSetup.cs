@@ -5,8 +5,8 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// Logs when a non-voting member stops serving. Records on disk if its data differs from the voters', for the next
-/// start, and if it is a read replica, for a restore.
+/// Records on disk if a non-voting member's data differs from the voters', for the next start, and if it is a read
+/// replica, for a restore.
 /// </summary>
 internal static class NonVoterSetup
 {
@@ -32,13 +32,6 @@ internal static class NonVoterSetup
                     "cannot record that this member's data differs; do not start it again with this data"
                 );
             }
-        };
-        guard.OnChanged = suspension =>
-        {
-            if (suspension is null)
-                logger.Info("this member serves again");
-            else
-                logger.Fail(null, "this member has no vote and stops serving, because " + suspension.Reason);
         };
         // The caller is the thread that sends the ticks, which must not wait for the disk.
         var replicaMarker = pins.Resolve(NodeSetup.AsGiven(options).ReadReplicaMarker);

@@ -18,7 +18,7 @@ internal sealed class ServerParts
         Sockets = new ListenSockets(options.SharesPorts, new AnyAddress(options.ListensOnIpv4Only, logger));
         Descriptors = DescriptorBudget.Of(options.Memory, logger);
         Probes = new StartProbes(options, Sockets, Descriptors, logger);
-        var refusals = ServiceLog.Refusals(logger, TimeProvider.System);
+        var refusals = new LoadRefusals(TimeProvider.System, new EdgeLogger(logger));
         Memory = new MemberMemory(options.Memory, refusals, logger);
         LaneFailures = new LaneFailures(
             Damage,
@@ -108,7 +108,7 @@ internal sealed class ServerParts
                 : new() { LeaderPriority = (uint)options.LeaderPriority, Zone = options.Zone },
             Machine = options.Machine,
             SharedSettings = SharedSettings.Of(options, Environment.GetEnvironmentVariables().Keys.Cast<string>()),
-            Events = ServiceLog.Events(logger, TimeProvider.System),
+            Logger = new EdgeLogger(logger),
             Refusals = refusals,
             TickInterval = options.HeartbeatInterval,
             ElectionTicks = NodeSetup.ElectionTicks(options),

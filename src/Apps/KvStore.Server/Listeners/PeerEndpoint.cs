@@ -8,7 +8,7 @@ using Microsoft.AspNetCore.Builder;
 
 namespace KvStore.Server;
 
-/// <summary>This member's side of the peer protocol: the transport, its listener, and the logs of its events.</summary>
+/// <summary>This member's side of the peer protocol: the transport and its listener.</summary>
 internal sealed class PeerEndpoint : IAsyncDisposable
 {
     public const string PeerUrls = "listen-peer-urls";
@@ -27,7 +27,8 @@ internal sealed class PeerEndpoint : IAsyncDisposable
         Quorum = new QuorumLog(parts.Logger, options.ElectionTimeout, member => Network!.ConnectedFor(member));
         var transport = options.Memory.Limit(TransportOptions(options, node.Status.Cluster, node.Status.Self));
         parts.Metrics.Peers.HasDiverged = gate.HasDivergedFrom;
-        Network = new PeerNetwork(transport with { Gate = gate, Stopping = stopping }, Observers());
+        transport = transport with { Gate = gate, Stopping = stopping, Logger = parts.Api.Logger, NameOf = NameOf };
+        Network = new PeerNetwork(transport, Observers(parts.Metrics.Peers));
     }
 
     public PeerNetwork Network { get; }
@@ -112,14 +113,17 @@ internal sealed class PeerEndpoint : IAsyncDisposable
     /// <summary>Call <see cref="StopListeningAsync"/> first.</summary>
     public ValueTask DisposeAsync() => Network.DisposeAsync();
 
-    private PeerEvents Observers()
-    {
-        var events = PeerLog.Events(_parts.Logger, _parts.Metrics.Peers, NameOf);
-        return events with
+    private PeerEvents Observers(PeerMetrics metrics) =>
+        new()
         {
-            OnRoundTrip = events.OnRoundTrip + ((peer, _) => Quorum.OnProbeAnswered(peer, _parts.Clock.Now)),
+            OnConnected = metrics.OnConnected,
+            OnDisconnected = metrics.OnDisconnected,
+            OnRoundTrip = (peer, time) =>
+            {
+                metrics.OnRoundTrip(peer, time);
+                Quorum.OnProbeAnswered(peer, _parts.Clock.Now);
+            },
         };
-    }
 
     private string NameOf(MemberId peer)
     {

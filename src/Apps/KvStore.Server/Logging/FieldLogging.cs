@@ -42,7 +42,7 @@ internal static class FieldLogging
         params ReadOnlySpan<(string Name, object? Value)> fields
     ) => Write(logger, LogEventLevel.Debug, null, message, fields);
 
-    private static void Write(
+    public static void Write(
         ILogger logger,
         LogEventLevel level,
         Exception? exception,

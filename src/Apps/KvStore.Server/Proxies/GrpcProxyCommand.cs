@@ -1,5 +1,6 @@
 using System.Net;
 using System.Security.Cryptography;
+using KvStore.Api;
 using KvStore.Grpc;
 using KvStore.Grpc.Server;
 using KvStore.Node;
@@ -80,7 +81,7 @@ internal sealed class GrpcProxyCommand : IProxyCommand
         );
         sockets.Bind(Addresses.ListenAddr.Name, Hosting.ListenClient);
         sockets.Bind(MetricsAddr.Name, Hosting.ListenMetrics);
-        var refusals = ServiceLog.Refusals(logger, options.Time);
+        var refusals = new LoadRefusals(options.Time, new EdgeLogger(logger));
         var proxy = new GrpcProxy(options with { OnTooManyWatchers = () => refusals.Count(Overload.Watchers) });
         var pages = new ProxyPages(proxy);
         var rules = CallRules(proxy, options, logger) with { Answers = Hosting.Memory.ProxyAnswers(refusals) };

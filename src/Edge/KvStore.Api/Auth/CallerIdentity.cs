@@ -16,6 +16,7 @@ namespace KvStore.Api;
 internal sealed class CallerIdentity(
     IKvNode node,
     CallerSecurity security,
+    ApiOptions options,
     Func<GrpcCall, ValueTask<Reply>> untilCurrent
 )
 {
@@ -27,6 +28,9 @@ internal sealed class CallerIdentity(
 
     // Marks calls from etcd's gateway, whose own certificate must not identify the caller (CVE-2018-16886).
     private const string GatewayHeader = "grpcgateway-accept";
+
+    // Anyone who reaches the port can guess passwords, and must not flood the log with that.
+    private readonly LogThrottle _refusals = new(options.Time);
 
     private readonly ConditionalWeakTable<X509Certificate2, string> _names = [];
 
@@ -73,7 +77,7 @@ internal sealed class CallerIdentity(
         identity = Refused(table);
         var mayComeYet = security.Tokens.TryGetIndex(token, out var index) && index > applied;
         if (!mayComeYet)
-            security.OnRefused?.Invoke("", AuthRefusalReason.InvalidToken);
+            LogRefusal("", AuthRefusalReason.InvalidToken);
         return !mayComeYet;
     }
 
@@ -127,12 +131,24 @@ internal sealed class CallerIdentity(
             : header;
     }
 
+    /// <summary>Logs a refused login. The user is empty if not known. Never log a password or a token.</summary>
+    public void LogRefusal(string user, AuthRefusalReason reason)
+    {
+        if (_refusals.ShouldLog(out var refused))
+            options.Logger.Warn(
+                "invalid authentication was requested",
+                ("user", user),
+                ("reason", reason.ToString()),
+                ("refused", refused)
+            );
+    }
+
     private Caller ByCertificate(GrpcCall call, AuthTable table)
     {
         if (CertifiedUser(call) is not { } name)
             return Caller.None;
         if (name.Length == 0)
-            security.OnRefused?.Invoke("", AuthRefusalReason.CertificateWithoutName);
+            LogRefusal("", AuthRefusalReason.CertificateWithoutName);
         return new Caller(name, table.Revision);
     }
 

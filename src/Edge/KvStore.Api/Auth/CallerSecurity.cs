@@ -33,19 +33,13 @@ public sealed record CallerSecurity
     /// etcd keeps none free, and a fleet of clients must log in as quickly as it does there.
     /// </summary>
     public int PasswordsAtOnceMax { get; init; } = Processors.Count;
-
-    /// <summary>
-    /// Called when a login is refused, with the user (empty if not known) and the reason. It never gets a password or a
-    /// token.
-    /// </summary>
-    public Action<string, AuthRefusalReason>? OnRefused { get; init; }
 }
 
 /// <summary>
 /// Why a login was refused, for the operator's log. The caller gets etcd's general error, which does not reveal the
 /// reason (TOB-009).
 /// </summary>
-public enum AuthRefusalReason
+internal enum AuthRefusalReason
 {
     UnknownUser,
     WrongPassword,

@@ -70,10 +70,8 @@ internal sealed class LogIn(IKvNode node, NodeCalls calls, PasswordHasher passwo
 
     private EtcdError Refused(string user, AuthRefusalReason reason, EtcdError error)
     {
-        _security.OnRefused?.Invoke(
-            user.Length <= LoggedNameLengthMax ? user : user[..LoggedNameLengthMax] + "…",
-            reason
-        );
+        var name = user.Length <= LoggedNameLengthMax ? user : user[..LoggedNameLengthMax] + "…";
+        calls.Identity.LogRefusal(name, reason);
         return error;
     }
 

@@ -1,7 +1,10 @@
 using System.Collections.Concurrent;
 using System.Globalization;
+using KvStore.Grpc.Server;
 using KvStore.Primitives;
 using KvStore.StateMachine;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace KvStore.Api;
 
@@ -49,11 +52,7 @@ public sealed class SimpleTokens : ITokenAssignments, ICallerTokens, IDisposable
         _countMax = countMax;
     }
 
-    /// <summary>
-    /// Called on the Apply thread when valid tokens were evicted. Many go at once, so thousands of logins lie between
-    /// two calls.
-    /// </summary>
-    public Action? OnEvicted { get; init; }
+    public ILogger Logger { get; init; } = NullLogger.Instance;
 
     public bool AreAssignedByTheLog => true;
 
@@ -133,7 +132,11 @@ public sealed class SimpleTokens : ITokenAssignments, ICallerTokens, IDisposable
             .ToList();
         foreach (var token in oldest)
             _tokens.TryRemove(token, out _);
-        OnEvicted?.Invoke();
+        // This line needs no throttle, because thousands of logins lie between two evictions.
+        Logger.Warn(
+            "too many simple tokens; the least recently used ones are no longer valid",
+            ("advice", "reuse tokens, lower --auth-token-ttl, or use JWTs with --auth-token")
+        );
     }
 
     private sealed class Token(string user)

@@ -42,7 +42,7 @@ public sealed class NodeCalls
         _ids = ids;
         _peers = peers;
         _options = options;
-        Identity = new CallerIdentity(node, security, call => AskAsync(call, NodeRequest.ReadIndex));
+        Identity = new CallerIdentity(node, security, options, call => AskAsync(call, NodeRequest.ReadIndex));
     }
 
     internal CallerIdentity Identity { get; }

@@ -1,3 +1,4 @@
+using KvStore.Grpc.Server;
 using KvStore.Node;
 using KvStore.Primitives;
 using KvStore.Protocol;
@@ -35,7 +36,12 @@ internal sealed class QuotaGuard(IKvNode node, NodeCalls calls, ApiOptions optio
     {
         var isFull = Keys.IsFull && node.Status.IsVoter;
         if (isFull != _wasFull)
-            options.Events.OnKeysFull?.Invoke(isFull, Keys.UsedBytes);
+            options.Logger.Warn(
+                isFull
+                    ? "the keys do not fit into this member's memory; raising the NOSPACE alarm: compact, delete keys, or raise the memory limit"
+                    : "the keys fit into this member's memory again; run `kvctl alarm disarm` to allow writes",
+                ("key-bytes", Keys.UsedBytes)
+            );
         _wasFull = isFull;
         // Propose the alarm on another thread, because proposing may block on the disk.
         if (isFull && _raising.IsCompleted && !IsRaised && node.Status.HasLeader)

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using KvStore.Grpc.Server;
 using KvStore.Node;
 using KvStore.Primitives;
 
@@ -9,20 +10,11 @@ namespace KvStore.Api;
 /// periodically, and raises the CORRUPT alarm for a member that differs from a majority. Until an operator clears the
 /// alarm, the cluster refuses writes, and the corrupt member also refuses reads (C15).
 /// </summary>
-public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberComparison comparison, TimeProvider time)
+public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberComparison comparison, ApiOptions options)
 {
     // Learners whose first differing record was already searched for, by the periodic or the compaction check.
     private readonly ConcurrentDictionary<MemberId, bool> _searched = [];
     private Revision _checkedCompaction;
-
-    /// <summary>Called for a non-voter whose data differs. It is suspended, and no alarm is raised.</summary>
-    public Action<MemberId, Difference>? OnLearnerDiffers { get; set; }
-
-    /// <summary>Called for each raised CORRUPT alarm. The member is None if no majority agrees.</summary>
-    public Action<MemberId, Difference>? OnCorrupt { get; set; }
-
-    /// <summary>Called on the leader after each comparison, whatever its result.</summary>
-    public Action<CorruptionCheckRun>? OnChecked { get; set; }
 
     /// <summary>
     /// The startup check. Returns a difference if another member has different keys and no majority agrees with this
@@ -50,7 +42,7 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberCompari
     /// </summary>
     public async Task RunAsync(TimeSpan interval, bool ofCompactions, CancellationToken stopping)
     {
-        using var timer = new PeriodicTimer(interval, time);
+        using var timer = new PeriodicTimer(interval, options.Time);
         try
         {
             while (await timer.WaitForNextTickAsync(stopping).ConfigureAwait(false))
@@ -70,7 +62,7 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberCompari
     /// <summary>Compares the members once, and raises the alarm for those that differ.</summary>
     internal async Task CheckAsync(bool atCompaction, CancellationToken stopping)
     {
-        var started = time.GetTimestamp();
+        var started = options.Time.GetTimestamp();
         var verdict = await CompareAsync(atCompaction, stopping).ConfigureAwait(false);
         stopping.ThrowIfCancellationRequested();
         var compared = (verdict?.States.Count ?? 1) - 1;
@@ -103,21 +95,37 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberCompari
         if (atCompaction && areAllNotified && isAnyCompared && verdict is { Corrupt: not [{ IsNone: true }] })
             _checkedCompaction = verdict.Revision;
         foreach (var corrupt in raised)
-            OnCorrupt?.Invoke(corrupt, await comparison.FindAsync(verdict!, corrupt, stopping).ConfigureAwait(false));
+        {
+            var message = corrupt.IsNone
+                ? "members have different data and no majority agrees; raised the CORRUPT alarm"
+                : "found a member with different data; raised the CORRUPT alarm";
+            await LogDifferenceAsync(message, verdict!, corrupt, stopping).ConfigureAwait(false);
+        }
+
         foreach (var learner in differing.Where(learner => _searched.TryAdd(learner, true)))
-            OnLearnerDiffers?.Invoke(
-                learner,
-                await comparison.FindAsync(verdict!, learner, stopping).ConfigureAwait(false)
+        {
+            const string message = "found a member without a vote that has different data; it stops serving";
+            await LogDifferenceAsync(message, verdict!, learner, stopping).ConfigureAwait(false);
+        }
+
+        if (verdict is null || verdict.Revision == Revision.Zero)
+            options.Logger.Warn(
+                "skipped a corruption check: this member could not confirm that it leads, or could not hash its data"
             );
-        OnChecked?.Invoke(
-            new CorruptionCheckRun(
-                atCompaction,
-                verdict?.Revision ?? Revision.Zero,
-                compared,
-                Math.Max(others - compared, 0),
-                time.GetElapsedTime(started)
-            )
-        );
+        else
+            options.Logger.Info(
+                atCompaction ? "finished compaction hash check" : "finished peer corruption check",
+                ("revision", verdict.Revision.Value),
+                ("number-of-peers-checked", compared),
+                ("number-of-peers-skipped", Math.Max(others - compared, 0)),
+                ("took", options.Time.GetElapsedTime(started))
+            );
+    }
+
+    private async Task LogDifferenceAsync(string message, Verdict verdict, MemberId member, CancellationToken stopping)
+    {
+        var difference = await comparison.FindAsync(verdict, member, stopping).ConfigureAwait(false);
+        options.Logger.Fail(message, ("member", member.ToString()), ("difference", difference.ToString()));
     }
 
     private async Task<Verdict?> CompareAsync(bool atCompaction, CancellationToken stopping)
@@ -138,17 +146,3 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberCompari
         return view.Compacted;
     }
 }
-
-/// <summary>One comparison of the members' data.</summary>
-/// <param name="IsOfCompaction">It compared the state at the last compaction.</param>
-/// <param name="Revision">The compared revision; zero if the leader could not hash its own data.</param>
-/// <param name="PeersChecked">The other members whose hash was compared.</param>
-/// <param name="PeersSkipped">The other members that did not answer, were behind, or had compacted further.</param>
-/// <param name="Took">From the start to the last answer.</param>
-public sealed record CorruptionCheckRun(
-    bool IsOfCompaction,
-    Revision Revision,
-    int PeersChecked,
-    int PeersSkipped,
-    TimeSpan Took
-);

@@ -1,6 +1,8 @@
 using System.Collections.Immutable;
+using KvStore.Grpc.Server;
 using KvStore.Node;
 using KvStore.Primitives;
+using Microsoft.Extensions.Logging;
 
 namespace KvStore.Api;
 
@@ -8,7 +10,7 @@ namespace KvStore.Api;
 /// Compares this member's digest of what it applied with each voter's, all the time (ADR 0078). It reads no data, needs
 /// no leader, and only reports: the CORRUPT alarm is left to <see cref="CorruptionCheck"/>.
 /// </summary>
-public sealed class DigestCheck(IKvNode node, MemberComparison comparison, TimeProvider time)
+public sealed class DigestCheck(IKvNode node, MemberComparison comparison, TimeProvider time, ILogger logger)
 {
     /// <summary>
     /// The time between comparisons. It is short enough for a scrape and the alert to follow within a minute.
@@ -16,12 +18,6 @@ public sealed class DigestCheck(IKvNode node, MemberComparison comparison, TimeP
     private static readonly TimeSpan _interval = TimeSpan.FromSeconds(5);
 
     private volatile ImmutableDictionary<MemberId, DigestVerdict> _verdicts = [];
-
-    /// <summary>
-    /// Called when a voter's digest begins or ceases to differ from this member's. A restart of the digest may end the
-    /// difference although the data still differs.
-    /// </summary>
-    public Action<MemberId, DigestVerdict>? OnChanged { get; set; }
 
     /// <summary>
     /// True if the voters whose digests differ from this member's are at least half of those compared.
@@ -79,8 +75,22 @@ public sealed class DigestCheck(IKvNode node, MemberComparison comparison, TimeP
         if (!verdict.Differs && verdict.Index < last.Index)
             return;
         _verdicts = _verdicts.SetItem(voter, verdict);
-        if (verdict.Differs != last.Differs)
-            OnChanged?.Invoke(voter, verdict);
+        var peer = ("remote-peer-id", voter.ToString());
+        var index = ("index", verdict.Index.Value);
+        if (verdict.Differs && !last.Differs)
+            logger.Fail(
+                "this member and a peer have different data; `kvctl doctor` says which one to replace",
+                peer,
+                index
+            );
+        // A restart of the digest may end the difference although the data still differs.
+        if (!verdict.Differs && last.Differs)
+            logger.Warn(
+                "the digests of this member and a peer match again; "
+                    + "unless one of the two was replaced, confirm with `kvctl doctor --hash` that their data does",
+                peer,
+                index
+            );
     }
 }
 

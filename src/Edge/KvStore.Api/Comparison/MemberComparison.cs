@@ -1,11 +1,13 @@
 using Google.Protobuf;
 using KvStore.Grpc;
+using KvStore.Grpc.Server;
 using KvStore.Node;
 using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol.Commands;
 using KvStore.Protocol.Etcd;
 using KvStore.StateMachine;
+using Microsoft.Extensions.Logging;
 
 namespace KvStore.Api;
 
@@ -19,7 +21,8 @@ public sealed class MemberComparison(
     NodeCalls calls,
     IPeerCalls peers,
     StateAnswers answers,
-    TimeProvider time
+    TimeProvider time,
+    ILogger logger
 )
 {
     /// <summary>
@@ -39,12 +42,6 @@ public sealed class MemberComparison(
     private const int SlownessMax = 4;
 
     public StateAnswers Answers => answers;
-
-    /// <summary>
-    /// Called after the members' password hashes and auth revisions were made equal, with the users whose hashes
-    /// differed. The list is empty if only the auth revisions differed.
-    /// </summary>
-    public Action<IReadOnlyList<string>>? OnAligned { get; set; }
 
     /// <summary>True if a connected member runs a release that cannot compare tables.</summary>
     public bool HasOlderMember =>
@@ -258,7 +255,12 @@ public sealed class MemberComparison(
                 return false;
         }
 
-        OnAligned?.Invoke(users);
+        logger.Warn(
+            users.Count == 0
+                ? "members had different revisions of authentication, and nothing else differs; all take the highest"
+                : "members had different hashes of these users' passwords, as etcd 3.4 leaves them; all take the majority's, or else the leader's",
+            ("users", users)
+        );
         return true;
     }
 

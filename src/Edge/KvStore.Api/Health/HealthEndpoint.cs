@@ -1,7 +1,9 @@
 using System.Text.Encodings.Web;
+using KvStore.Grpc.Server;
 using KvStore.Node;
 using KvStore.Protocol;
 using KvStore.StateMachine;
+using Microsoft.Extensions.Logging;
 
 namespace KvStore.Api;
 
@@ -34,8 +36,11 @@ public sealed class HealthEndpoint
     private readonly WriteObstacles _obstacles;
     private readonly HealthCounts _counts;
     private readonly StoreProbe _store;
-    private readonly ServiceEvents _events;
+    private readonly ILogger _logger;
     private readonly TimeProvider _time;
+
+    // Anyone who reaches the port can send probes. Each cause has its own throttle, so a new cause is logged at once.
+    private readonly Dictionary<HealthCause, LogThrottle> _throttles;
 
     internal HealthEndpoint(
         IKvNode node,
@@ -46,8 +51,9 @@ public sealed class HealthEndpoint
         ApiOptions options
     )
     {
-        _events = options.Events;
+        _logger = options.Logger;
         _time = options.Time;
+        _throttles = Enum.GetValues<HealthCause>().ToDictionary(static cause => cause, _ => new LogThrottle(_time));
         _leaders = leaders;
         _obstacles = obstacles;
         _counts = counts;
@@ -74,8 +80,32 @@ public sealed class HealthEndpoint
         if (failure is null)
             return new HttpAnswer(200, PlainText, """{"health":"true","reason":""}""");
         var body = $"{{\"health\":\"false\",\"reason\":\"{JavaScriptEncoder.Default.Encode(failure.Reason)}\"}}";
-        _events.OnUnhealthy?.Invoke(failure, body);
+        LogUnhealthy(failure, body);
         return new HttpAnswer(503, PlainText, body + "\n");
+    }
+
+    /// <summary>Logs etcd's lines, because alerts search for them.</summary>
+    private void LogUnhealthy(HealthFailure failure, string body)
+    {
+        if (!_throttles[failure.Cause].ShouldLog(out var failures))
+            return;
+        switch (failure.Cause)
+        {
+            case HealthCause.Alarm:
+                _logger.Warn("serving /health false due to an alarm", ("alarm", failure.Detail));
+                break;
+            case HealthCause.Stall:
+                _logger.Warn("serving /health false; the member is stalled", ("cause", failure.Detail));
+                break;
+            case HealthCause.NoLeader:
+                _logger.Warn("serving /health false; no leader");
+                break;
+            case HealthCause.Read:
+                _logger.Warn("serving /health false; Range fails", ("error", failure.Detail));
+                break;
+        }
+
+        _logger.Warn("/health error", ("output", body), ("status-code", 503), ("failures", failures));
     }
 
     /// <summary>

@@ -4,7 +4,7 @@ namespace KvStore.Api;
 /// Why /health fails. <paramref name="Detail"/> is the name of the alarm, the cause of the stall, or the error of the
 /// read. It is empty if there is no leader.
 /// </summary>
-public sealed record HealthFailure(HealthCause Cause, string Detail)
+internal sealed record HealthFailure(HealthCause Cause, string Detail)
 {
     internal static HealthFailure NoLeader { get; } = new(HealthCause.NoLeader, "");
 
@@ -20,7 +20,7 @@ public sealed record HealthFailure(HealthCause Cause, string Detail)
 }
 
 /// <summary>The checks of /health, in their order.</summary>
-public enum HealthCause
+internal enum HealthCause
 {
     Alarm,
     Stall,

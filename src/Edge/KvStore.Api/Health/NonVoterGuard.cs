@@ -1,7 +1,9 @@
+using KvStore.Grpc.Server;
 using KvStore.Node;
 using KvStore.Primitives;
 using KvStore.Protocol.Conditions;
 using KvStore.StateMachine;
+using Microsoft.Extensions.Logging;
 
 namespace KvStore.Api;
 
@@ -40,13 +42,14 @@ public sealed class NonVoterGuard
     private readonly IKvNode _node;
     private readonly KeyMemory _keys;
     private readonly FittingSnapshots _snapshots;
+    private readonly ILogger _logger;
     private volatile bool _hasOtherData;
     private Suspension? _shown;
     private bool? _wasReadReplica;
 
-    internal NonVoterGuard(IKvNode node, KeyMemory keys, FittingSnapshots snapshots)
+    internal NonVoterGuard(IKvNode node, KeyMemory keys, FittingSnapshots snapshots, ILogger logger)
     {
-        (_node, _keys, _snapshots) = (node, keys, snapshots);
+        (_node, _keys, _snapshots, _logger) = (node, keys, snapshots, logger);
     }
 
     /// <summary>
@@ -54,9 +57,6 @@ public sealed class NonVoterGuard
     /// <see cref="HasOtherData"/> at the next start.
     /// </summary>
     public Action? OnOtherData { get; set; }
-
-    /// <summary>Called when the suspension changes; with null when the member serves again.</summary>
-    public Action<Suspension?>? OnChanged { get; set; }
 
     /// <summary>
     /// Called with true if this member is a read replica: once when its role is known, and again at each change.
@@ -83,10 +83,13 @@ public sealed class NonVoterGuard
             _snapshots.AskIfDue();
         if (wanted != (status.Suspension == Suspension.ForDisk ? null : status.Suspension))
             _node.TryAsk(RequestId.None, new NodeRequest.Suspend(wanted));
-        if (status.Suspension != _shown && OnChanged is { } onChanged)
+        if (status.Suspension != _shown)
         {
             _shown = status.Suspension;
-            onChanged(_shown);
+            if (_shown is null)
+                _logger.Info("this member serves again");
+            else
+                _logger.Fail("this member has no vote and stops serving, because " + _shown.Reason);
         }
 
         // A member that is not published yet may not have applied the entry that gives it its role.

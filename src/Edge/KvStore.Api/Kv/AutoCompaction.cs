@@ -1,8 +1,10 @@
+using KvStore.Grpc.Server;
 using KvStore.Node;
 using KvStore.Primitives;
 using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
 using KvStore.StateMachine;
+using Microsoft.Extensions.Logging;
 
 namespace KvStore.Api;
 
@@ -14,9 +16,6 @@ public sealed class AutoCompaction(IKvNode node, NodeCalls calls, ApiOptions opt
 {
     private readonly long _created = options.Time.GetTimestamp();
     private CompactionSchedule? _schedule;
-
-    /// <summary>Called after each compaction, with its revision and duration.</summary>
-    public Action<Revision, TimeSpan>? OnCompacted { get; init; }
 
     /// <summary>A run after a failure continues the schedule, or it would first wait for a whole period.</summary>
     public async Task RunAsync(Func<TimeSpan, CompactionSchedule> begin, CancellationToken stopping)
@@ -55,7 +54,7 @@ public sealed class AutoCompaction(IKvNode node, NodeCalls calls, ApiOptions opt
             return;
         schedule.Done(revision, now);
         if (reply.Error is null)
-            OnCompacted?.Invoke(revision, options.Time.GetElapsedTime(started));
+            schedule.LogCompleted(options.Logger, revision, options.Time.GetElapsedTime(started));
     }
 
     private Revision Current()
@@ -94,12 +93,16 @@ public abstract class CompactionSchedule
     /// <summary>Call this once the store is compacted to the revision, by this compaction or an earlier one.</summary>
     public abstract void Done(Revision revision, TimeSpan now);
 
+    /// <summary>Logs etcd's line for a compaction by this kind of schedule.</summary>
+    internal abstract void LogCompleted(ILogger logger, Revision revision, TimeSpan took);
+
     private sealed class TimeSchedule : CompactionSchedule
     {
         private const int SamplesPerPeriod = 10;
 
         private static readonly TimeSpan _longestPeriod = TimeSpan.FromHours(1);
 
+        private readonly TimeSpan _retained;
         private readonly TimeSpan _period;
         private readonly Queue<Revision> _samples = new();
         private readonly int _samplesMax;
@@ -109,6 +112,7 @@ public abstract class CompactionSchedule
 
         public TimeSchedule(TimeSpan period, TimeSpan now)
         {
+            _retained = period;
             _period = period < _longestPeriod ? period : _longestPeriod;
             Interval = _period / SamplesPerPeriod;
             _samplesMax = (int)(period / Interval) + 1;
@@ -136,6 +140,14 @@ public abstract class CompactionSchedule
             _lastDone = now;
             _wait = _period;
         }
+
+        internal override void LogCompleted(ILogger logger, Revision revision, TimeSpan took) =>
+            logger.Info(
+                "completed auto periodic compaction",
+                ("revision", revision.Value),
+                ("compact-period", _retained),
+                ("took", took)
+            );
     }
 
     private sealed class RevisionSchedule(long revisions) : CompactionSchedule
@@ -151,5 +163,13 @@ public abstract class CompactionSchedule
         }
 
         public override void Done(Revision revision, TimeSpan now) => _last = revision;
+
+        internal override void LogCompleted(ILogger logger, Revision revision, TimeSpan took) =>
+            logger.Info(
+                "completed auto revision compaction",
+                ("revision", revision.Value),
+                ("revision-compaction-retention", revisions),
+                ("took", took)
+            );
     }
 }

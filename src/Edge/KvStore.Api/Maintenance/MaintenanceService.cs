@@ -156,7 +156,7 @@ internal sealed class MaintenanceService(
         try
         {
             (await calls.Identity.CheckRootAsync(call).ConfigureAwait(false)).ThrowIfRefused();
-            options.Events.OnDefragmentStarted?.Invoke();
+            options.Logger.Info("starting defragment");
             (await calls.AskAsync(call, NodeRequest.AwaitSweep).ConfigureAwait(false)).OrThrow();
             (await calls.MergeStoreAsync(call).ConfigureAwait(false)).OrThrow();
             quota.Size.OnDefragmented();

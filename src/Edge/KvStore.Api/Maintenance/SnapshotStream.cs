@@ -35,7 +35,7 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
         }
         catch (Exception failed)
         {
-            options.Events.OnSnapshotFailed?.Invoke(CauseOf(call, failed));
+            options.Logger.Warn("failed to send database snapshot to client", ("error", CauseOf(call, failed)));
             throw;
         }
     }
@@ -64,9 +64,14 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
             options.Audit?.OnRead(call, Revision.Zero);
             // As in etcd, the size is that of the database file, without the checksum.
             var bytes = image.TotalBytes - SnapshotImage.SumBytes;
-            options.Events.OnSnapshotStarted?.Invoke(bytes);
+            options.Logger.Info("sending database snapshot to client", ("total-bytes", bytes));
             await SendAsync(call, slot, image, responses).ConfigureAwait(false);
-            options.Events.OnSnapshotSent?.Invoke(bytes, options.Time.GetElapsedTime(started));
+            var took = options.Time.GetElapsedTime(started);
+            options.Logger.Info(
+                "successfully sent database snapshot to client",
+                ("total-bytes", bytes),
+                ("took", took)
+            );
         }
         catch (StorageException unreadable)
         {

@@ -1,14 +1,14 @@
 using KvStore.Grpc.Server;
 using KvStore.Node;
+using Microsoft.Extensions.Logging;
 
 namespace KvStore.Api;
 
-/// <summary>Counts the calls that are refused for overload, by cause. Thread-safe.</summary>
-/// <param name="time">The clock for <paramref name="onRefused"/>.</param>
-/// <param name="onRefused">
-/// Gets a cause and its count, limited by one <see cref="LogThrottle"/> per cause, so a new cause is reported at once.
-/// </param>
-public sealed class LoadRefusals(TimeProvider time, Action<Overload, long>? onRefused)
+/// <summary>
+/// Counts and logs the calls that are refused for overload. Each cause has its own <see cref="LogThrottle"/>, so a new
+/// cause is logged at once. Thread-safe.
+/// </summary>
+public sealed class LoadRefusals(TimeProvider time, ILogger logger)
 {
     private const string Metric = "kvstore_overload_refusals_total";
     private const long Never = long.MinValue;
@@ -29,7 +29,12 @@ public sealed class LoadRefusals(TimeProvider time, Action<Overload, long>? onRe
         if (cause == Overload.SlowWrites)
             Volatile.Write(ref _writeRefusedAt, time.GetTimestamp());
         if (_counts[cause].ShouldLog(out var count))
-            onRefused?.Invoke(cause, count);
+            logger.Warn(
+                "too many requests; refused or ended a call",
+                ("cause", cause.Cause),
+                ("advice", cause.Advice),
+                ("refusals", count)
+            );
     }
 
     internal void WriteTo(PrometheusText text)

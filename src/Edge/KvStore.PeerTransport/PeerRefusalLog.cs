@@ -1,12 +1,11 @@
 using System.Collections.Concurrent;
 using System.Net;
 using KvStore.Grpc.Server;
-using KvStore.PeerTransport;
 using KvStore.Platform;
 using KvStore.Primitives;
-using Serilog;
+using Microsoft.Extensions.Logging;
 
-namespace KvStore.Server;
+namespace KvStore.PeerTransport;
 
 /// <summary>
 /// Logs the peers that this member refuses. They retry several times a second, so the log is throttled. Thread-safe.
