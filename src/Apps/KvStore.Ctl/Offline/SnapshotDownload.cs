@@ -1,4 +1,3 @@
-using System.Security.Cryptography;
 using KvStore.Client;
 using KvStore.Platform.Linux;
 
@@ -36,20 +35,22 @@ internal sealed class SnapshotDownload
 
     private async Task<string> WriteAsync(KvClient client, Stream file, CancellationToken stopping)
     {
-        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        await using var database = new HashingWriter(file, stopping);
         var version = "";
-        ReadOnlyMemory<byte> before = default;
+        // The last piece is the hash of all others, so a piece is hashed only when the next one has arrived.
+        ReadOnlyMemory<byte> last = default;
         await foreach (var piece in client.Maintenance.SnapshotAsync(stopping))
         {
-            hash.AppendData(before.Span);
-            before = piece.Blob.Memory;
+            await database.WriteAsync(last);
+            last = piece.Blob.Memory;
             version = piece.Version.Length > 0 ? piece.Version : version;
-            await file.WriteAsync(before, stopping);
-            Volatile.Write(ref _arrived, _arrived + (ulong)before.Length);
+            Volatile.Write(ref _arrived, _arrived + (ulong)last.Length);
             Volatile.Write(ref _remaining, piece.RemainingBytes);
         }
 
-        if (!hash.GetHashAndReset().AsSpan().SequenceEqual(before.Span))
+        var hash = await database.FinishAsync();
+        await file.WriteAsync(last, stopping);
+        if (!last.Span.SequenceEqual(hash))
             throw new IOException(
                 "the snapshot was damaged in transfer (SHA-256 does not match); run the command again"
             );
@@ -60,7 +61,7 @@ internal sealed class SnapshotDownload
     {
         var arrived = Volatile.Read(ref _arrived);
         return arrived == 0
-            ? "waiting for the member, which reads all its data once before it sends any"
+            ? "waiting for the member, which copies and measures its store before it sends any data"
             : $"{GoNumbers.Size(arrived)} of {GoNumbers.Size(arrived + Volatile.Read(ref _remaining))}";
     }
 }

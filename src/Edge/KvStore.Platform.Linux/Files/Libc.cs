@@ -54,6 +54,9 @@ internal static class Libc
     [DllImport("libc", EntryPoint = "fsync", SetLastError = true)]
     public static extern int FileSync(SafeFileHandle file);
 
+    [DllImport("libc", EntryPoint = "sync_file_range")]
+    public static extern int FileSyncRange(SafeFileHandle file, long offset, long length, uint flags);
+
     /// <summary>Returns the error number as its result, not in errno.</summary>
     [DllImport("libc", EntryPoint = "posix_fallocate")]
     public static extern int FileAllocate(SafeFileHandle file, long offset, long length);

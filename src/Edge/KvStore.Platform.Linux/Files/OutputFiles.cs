@@ -55,6 +55,17 @@ public static class OutputFiles
     }
 
     /// <summary>
+    /// Asks Linux to start writing the file's changed pages to the disk. This makes nothing durable. It does not wait
+    /// for the result, so the next sync still reports a failed write.
+    /// </summary>
+    public static void BeginWriteBack(FileStream file)
+    {
+        const uint StartWriting = 2; // SYNC_FILE_RANGE_WRITE
+        if (OperatingSystem.IsLinux())
+            _ = Libc.FileSyncRange(file.SafeFileHandle, offset: 0, length: 0, StartWriting);
+    }
+
+    /// <summary>
     /// Writes the stream's buffer, and syncs the file. On Linux, .NET 10's own sync reports success when fsync fails.
     /// </summary>
     public static void Sync(FileStream file)
