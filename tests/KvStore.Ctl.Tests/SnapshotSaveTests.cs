@@ -17,6 +17,29 @@ public sealed class SnapshotSaveTests(OneMember member)
     }
 
     /// <summary>
+    /// The hash is checked while the records are copied. A bit of the hash leaves the records sound, and a bit of the
+    /// number of the meta bucket's page fails the copy, too.
+    /// </summary>
+    [Theory]
+    [InlineData(1)]
+    [InlineData(32 + 2 * 4096)]
+    public async Task Restore_OfAFileWithAFlippedBit_ReportsTheHash_AndLeavesNoData(int bytesBeforeEnd)
+    {
+        using var folder = new TestFolder();
+        var path = folder.Combine("saved.db");
+        (await new CtlRun().RunAtAsync(member.Endpoint, "snapshot", "save", path)).Should().Be(0);
+        var file = await File.ReadAllBytesAsync(path);
+        file[^bytesBeforeEnd] ^= 1;
+        await File.WriteAllBytesAsync(path, file);
+        var run = new CtlRun();
+
+        (await run.RunAsync("snapshot", "restore", path, "--data-dir", folder.Combine("data"))).Should().NotBe(0);
+
+        run.Errors.Should().Contain("expected sha256");
+        Directory.EnumerateFiles(folder.Path, "*", SearchOption.AllDirectories).Should().Equal(path);
+    }
+
+    /// <summary>
     /// `snapshot save` has no timeout, so it must not wait for a member that is down. Backup scripts rely on the
     /// failure to try the next member.
     /// </summary>

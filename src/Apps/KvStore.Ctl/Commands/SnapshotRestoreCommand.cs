@@ -75,9 +75,11 @@ internal static class SnapshotRestoreCommand
         var target = new RestoreTarget(call);
         var plan = await FoundingFlags.PlanAsync(target, call.Environment.Time, call.Stopping);
         if (target.Replaces)
-            await Outcome.ReportAsync(call, () =>
-                ReadAsync(call, source => Replace(new DataReplacement(call, target.Directories), plan, source, bump))
-            );
+            await Outcome.ReportAsync(call, () => ReadAsync(call, (source, checking) =>
+                {
+                    checking.GetAwaiter().GetResult();
+                    return Replace(new DataReplacement(call, target.Directories), plan, source, bump);
+                }));
         else
             await CreateAsync(call, target, plan, bump);
     }
@@ -142,7 +144,7 @@ internal static class SnapshotRestoreCommand
         var options = target.EmptyDirectories();
         try
         {
-            var revision = await ReadAsync(call, source =>
+            var revision = await ReadAsync(call, (source, checking) =>
             {
                 if (OsFileSystem.PrepareDataDirectory(options.DataDirectory) == DirectoryAccess.Open)
                     call.Errors.Write(
@@ -152,10 +154,9 @@ internal static class SnapshotRestoreCommand
                     new OsFileSystem(),
                     new RocksOrderedStoreProvider(new RocksStoreOptions()),
                     NoTrace.Instance,
-                    source,
+                    store => Fill(store, source, bump, checking),
                     plan,
-                    options,
-                    bump
+                    options
                 );
             });
             GiveToOwner(call, options);
@@ -169,6 +170,14 @@ internal static class SnapshotRestoreCommand
             RemoveUnfinished(options);
             throw;
         }
+    }
+
+    /// <summary>Returns only if the hash is right, because a member can start on the store after that.</summary>
+    private static Revision Fill(IOrderedStore store, SnapshotSource source, long bump, Task checking)
+    {
+        var revision = SnapshotRestore.Fill(store, source, bump);
+        checking.GetAwaiter().GetResult();
+        return revision;
     }
 
     private static Outcome Replace(DataReplacement replacement, BootstrapPlan plan, SnapshotSource source, long bump)
@@ -186,17 +195,35 @@ internal static class SnapshotRestoreCommand
         );
     }
 
-    /// <summary>Opens the snapshot, checks its hash, and shows progress while `read` runs.</summary>
-    private static Task<T> ReadAsync<T>(Invocation call, Func<SnapshotSource, T> read)
+    /// <summary>
+    /// Opens the snapshot, and shows progress while `read` runs. The hash is checked meanwhile: `read` must wait for
+    /// the given task before its result takes effect.
+    /// </summary>
+    private static Task<T> ReadAsync<T>(Invocation call, Func<SnapshotSource, Task, T> read)
     {
         ReadOnlyFile? opened = null;
         var reading = Task.Run(() => SnapshotReading.With(call.Arguments[0], "open", (source, file) =>
             {
                 Volatile.Write(ref opened, file);
-                if (!call.Value(SkipHashCheckFlag))
-                    source.CheckSum();
-                return read(source);
+                var checking = call.Value(SkipHashCheckFlag) ? Task.CompletedTask : CheckSumAsync(source);
+                try
+                {
+                    return read(source, checking);
+                }
+                finally
+                {
+                    // A wrong hash explains any other failure, so its exception replaces that failure.
+                    checking.GetAwaiter().GetResult();
+                }
             }));
         return call.Progress.WhileAsync(reading, () => Volatile.Read(ref opened)?.Progress() ?? "opening the snapshot");
+    }
+
+    /// <summary>Throws at once if the file has no hash, which takes no reading to find out.</summary>
+    private static Task CheckSumAsync(SnapshotSource source)
+    {
+        if (!source.HasSum)
+            source.CheckSum();
+        return Task.Run(source.CheckSum);
     }
 }
