@@ -61,6 +61,13 @@ public interface IOrderedStore : IDisposable
     IStoreScan Scan(ReadOnlySpan<byte> fromInclusive, ReadOnlySpan<byte> toExclusive);
 
     /// <summary>
+    /// Like <see cref="Scan"/>, for a caller that reads the range to its end: the store may read larger parts of its
+    /// files at once.
+    /// </summary>
+    IStoreScan ScanToEnd(ReadOnlySpan<byte> fromInclusive, ReadOnlySpan<byte> toExclusive) =>
+        Scan(fromInclusive, toExclusive);
+
+    /// <summary>
     /// Like <see cref="Scan"/>, for reading all of a large table: the store may read ahead on a thread of its own.
     /// </summary>
     IStoreScan ScanAhead(ReadOnlySpan<byte> fromInclusive, ReadOnlySpan<byte> toExclusive) =>

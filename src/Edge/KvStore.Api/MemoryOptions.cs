@@ -42,4 +42,10 @@ public sealed record MemoryOptions
 
     /// <summary>How many snapshots may be sent to clients at once. The node must allow as many store copies.</summary>
     public int SnapshotsMax { get; init; } = NodeOptions.StoreCopiesDefault;
+
+    /// <summary>
+    /// Limit for the sizes of all pairs, which one snapshot sorts to compute its layout. Above it, the snapshot reads
+    /// the values twice.
+    /// </summary>
+    public long SnapshotLayoutBytesMax { get; init; } = NoLimit;
 }

@@ -31,6 +31,12 @@ public sealed class RocksOrderedStore : IOrderedStore
     /// </summary>
     private const int GrowingReadBytes = 0;
 
+    /// <summary>
+    /// A cloud volume is idle for half a millisecond between two reads of a scan, and moves this size in 2 ms. Larger
+    /// reads would gain little, and a sync of the log waits behind each.
+    /// </summary>
+    private const int LongScanReadBytes = 256 << 10;
+
     private readonly DatabaseHandle _database;
     private readonly string _directory;
     private readonly RocksStoreOptions _options;
@@ -245,6 +251,9 @@ public sealed class RocksOrderedStore : IOrderedStore
 
     public IStoreScan Scan(ReadOnlySpan<byte> fromInclusive, ReadOnlySpan<byte> toExclusive) =>
         Scan(fromInclusive, toExclusive, _options.BuffersScans ? ScanReadBytes : GrowingReadBytes);
+
+    public IStoreScan ScanToEnd(ReadOnlySpan<byte> fromInclusive, ReadOnlySpan<byte> toExclusive) =>
+        Scan(fromInclusive, toExclusive, _options.BuffersScans ? LongScanReadBytes : GrowingReadBytes);
 
     public IStoreScan ScanAhead(ReadOnlySpan<byte> fromInclusive, ReadOnlySpan<byte> toExclusive) =>
         new AheadScan(Scan(fromInclusive, toExclusive, GrowingReadBytes));

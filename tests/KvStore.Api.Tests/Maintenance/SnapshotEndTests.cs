@@ -1,3 +1,4 @@
+using KvStore.Grpc;
 using KvStore.Grpc.Testing;
 using KvStore.Platform;
 using KvStore.Protocol.Etcd;
@@ -11,8 +12,8 @@ public sealed class SnapshotEndTests
     private const int PutsOfEach = 128;
 
     /// <summary>
-    /// As in etcd, a stopping server finishes sending a snapshot. A member first copies its store and reads that whole
-    /// copy before it sends anything. A stop during that read must not cut the stream short.
+    /// As in etcd, a stopping server finishes sending a snapshot. A member first copies its store and lays the file
+    /// out before it sends anything. A stop during that work must not cut the stream short.
     /// </summary>
     [Fact]
     public async Task Snapshot_ServerStopsWhileItsCopyIsRead_IsSentToItsEnd()
@@ -71,5 +72,40 @@ public sealed class SnapshotEndTests
 
         var failed = log.With("failed to send database snapshot to client").Should().ContainSingle().Subject;
         failed["error"].As<string>().Should().Contain("a bad sector");
+    }
+
+    /// <summary>The second snapshot fails before its first piece, so its layout comes from the values.</summary>
+    [Fact]
+    public async Task Snapshot_ThatMeetsDamageHalfway_Fails_AndTheNextOneDoesNotTrustTheKeyTable()
+    {
+        var options = new ApiOptions { Time = TimeProvider.System, TickInterval = TimeSpan.FromMilliseconds(10) };
+        var calls = new PendingCalls(options);
+        var node = new SingleNode(calls);
+        await using var host = await ApiHost.ServeAsync(node, calls, options);
+        for (var i = 0; i < 20; i++)
+            await host.CallAsync<PutResponse>("KV/Put", KvServiceTests.Put($"{i}", new string('v', 100_000)));
+        var revision20 = Convert.FromHexString("5200000000000000140000000000000000");
+        node.Provider.Damage("data/member/snap/db-0", new SimulatedDamage(DamageKind.Block, revision20));
+
+        (await PiecesBeforeDamageAsync(host)).Should().BePositive();
+        (await PiecesBeforeDamageAsync(host)).Should().Be(0);
+        await host.CallAsync<PutResponse>("KV/Put", KvServiceTests.Put("k", "v"));
+    }
+
+    private static async Task<int> PiecesBeforeDamageAsync(ApiHost host)
+    {
+        using var stream = host.Channel.ServerStreaming(
+            ApiHost.Path("Maintenance/Snapshot"),
+            new SnapshotRequest(),
+            SnapshotResponse.Parser
+        );
+        var pieces = 0;
+        var reading = async () =>
+        {
+            while (await stream.MoveNextAsync())
+                pieces++;
+        };
+        await reading.Should().ThrowExactlyAsync<GrpcException>().WithMessage($"*{SimulatedDamage.Text}*");
+        return pieces;
     }
 }

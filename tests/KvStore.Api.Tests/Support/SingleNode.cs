@@ -31,11 +31,12 @@ internal sealed class SingleNode : IPeerNetwork, ITraceSink, IDisposable
         };
         _lanes = new ThreadLaneFactory((lane, exception) => Fatal = $"{lane}: {exception}");
         var clock = new MonotonicClock(TimeProvider.System);
+        Provider = new SimulatedStoreProvider(new Prng(2), Stores);
         Node = KvNode.Start(
             new NodePlatform
             {
                 Files = new SimulatedDisk(new Prng(1)),
-                Stores = new SimulatedStoreProvider(new Prng(2), Stores),
+                Stores = Provider,
                 Network = this,
                 Lanes = _lanes,
                 Replies = calls,
@@ -53,6 +54,8 @@ internal sealed class SingleNode : IPeerNetwork, ITraceSink, IDisposable
     public KvNode Node { get; }
 
     public SimulatedStoreOptions Stores { get; } = new();
+
+    public SimulatedStoreProvider Provider { get; }
 
     /// <summary>The fatal error that stopped one of the node's threads, if any.</summary>
     public string? Fatal { get; private set; }

@@ -135,6 +135,7 @@ internal static class MemoryShares
                 BuiltResponseBytesMax = budget.ResponseBytes(),
                 ChunkBytesMax = Part(int.MaxValue, budget.HeapBytes / 1024),
                 SnapshotsMax = budget.Snapshots(),
+                SnapshotLayoutBytesMax = budget.WorkBytes / 8,
             },
         };
 

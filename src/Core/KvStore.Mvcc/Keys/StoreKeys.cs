@@ -100,6 +100,18 @@ internal static class KeyTableRow
         };
     }
 
+    /// <summary>Reads what a row says about the stored pair. False if the row is malformed.</summary>
+    public static bool TryReadSize(ReadOnlySpan<byte> row, out int storedBytes, out bool isTombstone)
+    {
+        Span<ulong> numbers = stackalloc ulong[4];
+        var isRead = true;
+        foreach (ref var number in numbers)
+            isRead = isRead && Wire.TryReadVarint(ref row, out number);
+        isTombstone = numbers[1] == 0;
+        storedBytes = int.CreateSaturating(numbers[3]);
+        return isRead && storedBytes < int.MaxValue;
+    }
+
     private static long ReadNumber(ref ReadOnlySpan<byte> row)
     {
         Check.That(Wire.TryReadVarint(ref row, out var number), "a row of the key table has four numbers");

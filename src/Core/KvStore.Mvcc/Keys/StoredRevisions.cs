@@ -34,6 +34,10 @@ public static class StoredRevisions
     public static IStoreScan Scan(IOrderedStore store) =>
         store.Scan([StoreKeys.RevisionTable], [StoreKeys.RevisionTable + 1]);
 
+    /// <summary>Like <see cref="Scan"/>, with the large reads of <see cref="IOrderedStore.ScanToEnd"/>.</summary>
+    public static IStoreScan ScanToEnd(IOrderedStore store) =>
+        store.ScanToEnd([StoreKeys.RevisionTable], [StoreKeys.RevisionTable + 1]);
+
     public static ItemRevision PlaceOf(ReadOnlySpan<byte> scannedKey) => StoreKeys.ReadRevisionKey(scannedKey);
 
     public static bool IsPair(ReadOnlySpan<byte> storeKey) => storeKey[0] == StoreKeys.RevisionTable;

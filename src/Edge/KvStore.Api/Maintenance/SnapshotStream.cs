@@ -12,19 +12,22 @@ namespace KvStore.Api;
 
 /// <summary>
 /// Sends a snapshot as an etcd database file, read from a copy of the store. A slow client holds only that copy on disk
-/// and one piece in memory. If all copies are in use, a new caller waits, and a slow client is evicted.
+/// and 1 MiB in memory. If all copies are in use, a new caller waits, and a slow client is evicted.
 /// </summary>
 internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasures measures, ApiOptions options)
 {
-    /// <summary>Bytes per message, as in etcd. Clients show their progress by message.</summary>
-    private const int PieceBytes = 32 * 1024;
-
     /// <summary>Slower clients may be evicted: they would hold a copy of a 4 GB store for over an hour.</summary>
     private const int BytesPerSecondMin = 1 << 20;
 
     private readonly StreamSlots _slots = new(options.Memory.SnapshotsMax, BytesPerSecondMin, options.Time, () =>
         options.Refusals.Count(Overload.SlowClient)
     );
+
+    /// <summary>
+    /// The memory for a layout from the key table. A wrong size in that table fails a snapshot, although the values may
+    /// be sound. So this is zero after a failed read, and later snapshots take their layout from the values.
+    /// </summary>
+    private long _layoutBytesMax = options.Memory.SnapshotLayoutBytesMax;
 
     public async Task AnswerAsync(GrpcCall call, IServerStreamWriter<SnapshotResponse> responses)
     {
@@ -75,6 +78,7 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
         }
         catch (StorageException unreadable)
         {
+            Volatile.Write(ref _layoutBytesMax, 0);
             throw KvStoreErrors.CopyFailed(unreadable.Message).ToException();
         }
         finally
@@ -88,11 +92,11 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
     }
 
     /// <summary>
-    /// Reads the whole store on a dedicated thread, because other calls need the pool's one thread per core.
+    /// Computes the layout on a dedicated thread, because other calls need the pool's one thread per core.
     /// </summary>
-    private static Task<SnapshotImage?> LayOutAsync(IOrderedStore store, CancellationToken ending) =>
+    private Task<SnapshotImage?> LayOutAsync(IOrderedStore store, CancellationToken ending) =>
         BlockingWork.RunAsync(
-            () => SnapshotImage.Of(store, () => !ending.IsCancellationRequested),
+            () => SnapshotImage.Of(store, Volatile.Read(ref _layoutBytesMax), () => !ending.IsCancellationRequested),
             CancellationToken.None
         );
 
@@ -106,7 +110,7 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
         // The remaining bytes exclude the checksum, because etcd's clients expect 0 in the checksum's message.
         var left = image.TotalBytes - SnapshotImage.SumBytes;
         var version = image.Version;
-        foreach (var piece in image.Pieces(PieceBytes))
+        await foreach (var piece in SnapshotPieces.ReadAsync(image).ConfigureAwait(false))
         {
             call.CancellationToken.ThrowIfCancellationRequested();
             left = Math.Max(left - piece.Length, 0);

@@ -9,8 +9,8 @@ namespace KvStore.Node;
 
 /// <summary>
 /// The snapshot file of a store that no longer changes: etcd's database file, followed by its SHA-256 hash. The file is
-/// created while it is read, a few pages at a time. Its first page contains the position of the last one, so the store
-/// is first read once only to compute the layout. One reader; any thread.
+/// created while it is read, a few pages at a time. Its first page contains the position of the last one, so the
+/// layout is computed first, from the sizes of the records. One reader; any thread.
 /// </summary>
 public sealed class SnapshotImage
 {
@@ -42,20 +42,14 @@ public sealed class SnapshotImage
     /// <paramref name="isWanted"/>, called before each record, is false. The caller must close the store after the last
     /// piece.
     /// </summary>
-    public static SnapshotImage? Of(IOrderedStore store, Func<bool> isWanted)
-    {
-        var pages = new ByteWriter(BoltFormat.PageBytes);
-        var layout = default(BoltLayout);
-        foreach (var found in Write(store, new BoltWriter(pages, default)))
-        {
-            if (!isWanted())
-                return null;
-            layout = found;
-            pages.Clear();
-        }
+    public static SnapshotImage? Of(IOrderedStore store, Func<bool> isWanted) => LayOut(store, sizes: null, isWanted);
 
-        return new SnapshotImage(store, layout);
-    }
+    /// <summary>
+    /// Computes the same layout without reading the values, if the key table can give their sizes within
+    /// <paramref name="memoryBytesMax"/>.
+    /// </summary>
+    public static SnapshotImage? Of(IOrderedStore store, long memoryBytesMax, Func<bool> isWanted) =>
+        LayOut(store, PairSizes.Read(store, memoryBytesMax, isWanted), isWanted);
 
     /// <summary>
     /// Yields the file from start to end, in pieces of about <paramref name="bytes"/> bytes. The last piece is the
@@ -64,9 +58,22 @@ public sealed class SnapshotImage
     public IEnumerable<ReadOnlyMemory<byte>> Pieces(int bytes)
     {
         using var sum = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        foreach (var piece in DatabasePieces(bytes))
+        {
+            sum.AppendData(piece.Span);
+            yield return piece;
+        }
+
+        yield return sum.GetHashAndReset();
+    }
+
+    /// <summary>Yields the <see cref="Pieces"/> before the hash, for a caller that computes the hash itself.</summary>
+    /// <exception cref="StorageException">The store cannot be read, or its records do not fit the layout.</exception>
+    public IEnumerable<ReadOnlyMemory<byte>> DatabasePieces(int bytes)
+    {
         var pages = new ByteWriter(bytes + BoltFormat.PageBytes);
         var layout = default(BoltLayout);
-        foreach (var found in Write(_store, new BoltWriter(pages, _layout)))
+        foreach (var found in Write(_store, sizes: null, new BoltWriter(pages, _layout)))
         {
             layout = found;
             for (var from = 0; from < pages.WrittenCount; from += bytes)
@@ -79,7 +86,6 @@ public sealed class SnapshotImage
                     break;
                 }
 
-                sum.AppendData(pages.WrittenSpan.Slice(from, length));
                 yield return pages.WrittenMemory.Slice(from, length);
                 if (from + length == pages.WrittenCount)
                 {
@@ -89,8 +95,24 @@ public sealed class SnapshotImage
             }
         }
 
-        Check.That(layout == _layout, "the layout of an unchanged store does not change");
-        yield return sum.GetHashAndReset();
+        // Only the meta pages depend on the computed layout. So the file is right if the two layouts are equal.
+        if (layout != _layout)
+            throw new StorageException(StorageFailure.Corrupt, "the key table and the values do not agree in size");
+    }
+
+    private static SnapshotImage? LayOut(IOrderedStore store, List<PairSize>? sizes, Func<bool> isWanted)
+    {
+        var pages = new ByteWriter(BoltFormat.PageBytes);
+        var layout = default(BoltLayout);
+        foreach (var found in Write(store, sizes, new BoltWriter(pages, default)))
+        {
+            if (!isWanted())
+                return null;
+            layout = found;
+            pages.Clear();
+        }
+
+        return new SnapshotImage(store, layout);
     }
 
     private static void KeepFrom(ByteWriter pages, int from)
@@ -104,9 +126,9 @@ public sealed class SnapshotImage
 
     /// <summary>
     /// Writes all buckets, and yields after each record. The last value is the file's layout; the others are
-    /// placeholders.
+    /// placeholders. With <paramref name="sizes"/>, the pages lack the pairs, and serve only to compute the layout.
     /// </summary>
-    private static IEnumerable<BoltLayout> Write(IOrderedStore store, BoltWriter file)
+    private static IEnumerable<BoltLayout> Write(IOrderedStore store, List<PairSize>? sizes, BoltWriter file)
     {
         WriteAlarms(store, file);
         WriteAuth(store, file);
@@ -128,8 +150,10 @@ public sealed class SnapshotImage
         // older etcd from starting.
         WriteEmpty(file, EtcdFile.Cluster);
         file.BeginBucket(Name(EtcdFile.Keys));
-        foreach (var _ in WriteKeys(store, file))
+        var keys = new KeyBucket(file, StoredRevisions.ReadBump(store));
+        foreach (var _ in sizes is null ? CopyPairs(store, keys) : ReservePairs(sizes, keys))
             yield return default;
+        keys.AddBump();
         file.EndBucket();
         if (!LimitTable.Load(store).IsEmpty)
         {
@@ -150,33 +174,24 @@ public sealed class SnapshotImage
         yield return file.Finish();
     }
 
-    private static IEnumerable<bool> WriteKeys(IOrderedStore store, BoltWriter file)
+    private static IEnumerable<bool> CopyPairs(IOrderedStore store, KeyBucket keys)
     {
-        var key = new byte[EtcdFile.RevisionBytes + 1];
-        var bump = StoredRevisions.ReadBump(store);
-        using var scan = StoredRevisions.Scan(store);
+        using var scan = StoredRevisions.ScanToEnd(store);
         while (scan.MoveNext())
         {
             var revision = StoredRevisions.PlaceOf(scan.Key);
-            if (revision.Main > bump)
-                WriteBump();
-            file.Add(
-                key.AsSpan(0, EtcdFile.WriteRevision(key, revision, StoredRevisions.IsTombstone(scan.Value))),
-                scan.Value
-            );
+            var isTombstone = StoredRevisions.IsTombstone(scan.Value);
+            scan.Value.CopyTo(keys.Reserve(revision, isTombstone, scan.Value.Length));
             yield return true;
         }
+    }
 
-        WriteBump();
-
-        void WriteBump()
+    private static IEnumerable<bool> ReservePairs(List<PairSize> sizes, KeyBucket keys)
+    {
+        foreach (var size in sizes)
         {
-            if (bump > Revision.Zero)
-                file.Add(
-                    key.AsSpan(0, EtcdFile.WriteRevision(key, new ItemRevision(bump, 0), isTombstone: false)),
-                    default
-                );
-            bump = Revision.Zero;
+            keys.Reserve(size.Revision, size.IsTombstone, size.Bytes);
+            yield return true;
         }
     }
 
@@ -260,4 +275,29 @@ public sealed class SnapshotImage
     }
 
     private static byte[] Name(string bucket) => System.Text.Encoding.ASCII.GetBytes(bucket);
+
+    /// <summary>Adds the records of the bucket of keys, and among them the empty record of a bumped revision.</summary>
+    private sealed class KeyBucket(BoltWriter file, Revision bump)
+    {
+        private readonly byte[] _key = new byte[EtcdFile.RevisionBytes + 1];
+        private Revision _bump = bump;
+
+        public Span<byte> Reserve(ItemRevision revision, bool isTombstone, int pairBytes)
+        {
+            if (revision.Main > _bump)
+                AddBump();
+            return file.Reserve(KeyOf(revision, isTombstone), pairBytes);
+        }
+
+        /// <summary>Does nothing if the store has no bump, or its record is already added.</summary>
+        public void AddBump()
+        {
+            if (_bump > Revision.Zero)
+                file.Add(KeyOf(new ItemRevision(_bump, 0), isTombstone: false), default);
+            _bump = Revision.Zero;
+        }
+
+        private ReadOnlySpan<byte> KeyOf(ItemRevision revision, bool isTombstone) =>
+            _key.AsSpan(0, EtcdFile.WriteRevision(_key, revision, isTombstone));
+    }
 }

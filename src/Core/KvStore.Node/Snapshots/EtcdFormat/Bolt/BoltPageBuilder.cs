@@ -42,11 +42,12 @@ internal sealed class BoltPageBuilder(ushort flags)
         return flags == BoltFormat.LeafFlag && isWasteful && needed <= GrownLeafBytesMax;
     }
 
-    public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, uint elementFlags, ulong child)
+    /// <summary>Adds an element, and returns the space for its value.</summary>
+    public Span<byte> Add(ReadOnlySpan<byte> key, int valueBytes, uint elementFlags, ulong child)
     {
-        _elements.Add((elementFlags, key.Length, value.Length, child));
+        _elements.Add((elementFlags, key.Length, valueBytes, child));
         _data.Write(key);
-        _data.Write(value);
+        return _data.Take(valueBytes);
     }
 
     /// <summary>

@@ -41,7 +41,10 @@ internal sealed class BoltWriter
         _levels = [new BoltPageBuilder(BoltFormat.LeafFlag)];
     }
 
-    public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value) => value.CopyTo(Reserve(key, value.Length));
+
+    /// <summary>Adds a key, and returns the space for its value. The first run need not fill that space.</summary>
+    public Span<byte> Reserve(ReadOnlySpan<byte> key, int valueBytes)
     {
         Check.That(
             _levels is not null && _previous.WrittenSpan.SequenceCompareTo(key) < 0,
@@ -49,9 +52,9 @@ internal sealed class BoltWriter
         );
         _previous.Clear();
         _previous.Write(key);
-        if (!_levels[0].HasRoomFor(key.Length, value.Length))
+        if (!_levels[0].HasRoomFor(key.Length, valueBytes))
             Emit(0, isLast: false);
-        _levels[0].Add(key, value, elementFlags: 0, child: 0);
+        return _levels[0].Add(key, valueBytes, elementFlags: 0, child: 0);
     }
 
     public void EndBucket()
@@ -65,11 +68,13 @@ internal sealed class BoltWriter
         while (_levels[level++].Pages > 1);
 
         _levels = null;
-        Span<byte> value = stackalloc byte[BoltFormat.BucketBytes];
+        Check.That(
+            _root.HasRoomFor(_bucket.Length, BoltFormat.BucketBytes),
+            "the names of the buckets fit in one page"
+        );
+        var value = _root.Add(_bucket, BoltFormat.BucketBytes, BoltFormat.BucketElement, child: 0);
         value.Clear();
         BinaryPrimitives.WriteUInt64LittleEndian(value, root);
-        Check.That(_root.HasRoomFor(_bucket.Length, value.Length), "the names of the buckets fit in one page");
-        _root.Add(_bucket, value, BoltFormat.BucketElement, child: 0);
     }
 
     /// <summary>Writes the last page, which lists the buckets.</summary>
@@ -92,7 +97,7 @@ internal sealed class BoltWriter
         if (!isLast && !above.HasRoomFor(page.FirstKey.Length, 0))
             Emit(level + 1, isLast: false);
         var id = _next;
-        above.Add(page.FirstKey, default, elementFlags: 0, id);
+        above.Add(page.FirstKey, valueBytes: 0, elementFlags: 0, id);
         _next += (ulong)page.Emit(_output, id);
         return id;
     }
