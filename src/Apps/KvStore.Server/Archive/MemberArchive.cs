@@ -61,15 +61,16 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
     public static void WriteMetrics(PrometheusText text, MemberArchive? archive)
     {
         var health = archive?._archiver?.Health;
-        Write("kvstore_archive_lag_seconds", health?.Lag.TotalSeconds);
+        Write(MetricTable.ArchiveLagSeconds, health?.Lag.TotalSeconds);
         var isWriter = health is { IsWriter: true } ? 1 : 0;
-        Write("kvstore_archive_is_writer", health is null ? null : isWriter);
-        Write("kvstore_archive_failures_total", health?.Failures);
-        Write("kvstore_archive_gaps_total", health?.Gaps);
-        Write("kvstore_archive_queue_bytes", health?.WaitingBytes);
-        Write("kvstore_archive_queue_seconds_left", health?.TimeLeft.TotalSeconds);
+        Write(MetricTable.ArchiveIsWriter, health is null ? null : isWriter);
+        Write(MetricTable.ArchiveFailuresTotal, health?.Failures);
+        Write(MetricTable.ArchiveGapsTotal, health?.Gaps);
+        Write(MetricTable.ArchiveQueueBytes, health?.WaitingBytes);
+        Write(MetricTable.ArchiveQueueSecondsLeft, health?.TimeLeft.TotalSeconds);
 
-        void Write(string name, double? value) => _ = value is { } sample ? text.Only(name, sample) : text.Family(name);
+        void Write(Metric metric, double? value) =>
+            _ = value is { } sample ? text.Only(metric, sample) : text.Family(metric);
     }
 
     public void Start(IKvNode node, PeerNetwork network, JobSupervisor jobs, string dataDirectory)

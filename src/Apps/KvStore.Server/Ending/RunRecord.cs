@@ -65,8 +65,8 @@ internal sealed class RunRecord
     public void WriteTo(PrometheusText text)
     {
         var last = _last;
-        text.Only("kvstore_last_run_end", 1, PrometheusText.Label("how", NameOf(last.End)));
-        text.Only("kvstore_unexpected_ends_total", last.UnexpectedEnds);
+        text.Only(MetricTable.LastRunEnd, 1, PrometheusText.Label("how", NameOf(last.End)));
+        text.Only(MetricTable.UnexpectedEndsTotal, last.UnexpectedEnds);
     }
 
     private void Open(string directory, bool syncs, ILogger logger, TaskCompletionSource<RunFile?> opened)

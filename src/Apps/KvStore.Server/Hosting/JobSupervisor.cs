@@ -12,8 +12,6 @@ namespace KvStore.Server;
 /// </summary>
 internal sealed class JobSupervisor(ILogger logger, TimeProvider time)
 {
-    private const string MetricName = "kvstore_job_failures_total";
-
     private static readonly TimeSpan _backoffMin = TimeSpan.FromSeconds(1);
 
     /// <summary>A job that always fails logs one stack in this time. A longer run resets the backoff.</summary>
@@ -53,9 +51,9 @@ internal sealed class JobSupervisor(ILogger logger, TimeProvider time)
 
     public void WriteTo(PrometheusText text)
     {
-        text.Family(MetricName);
+        text.Family(MetricTable.JobFailuresTotal);
         foreach (var (name, failures) in _failures.ToArray().OrderBy(static job => job.Key, StringComparer.Ordinal))
-            text.Sample(MetricName, PrometheusText.Label("name", name), failures);
+            text.Sample(PrometheusText.Label("name", name), failures);
     }
 
     private async Task SuperviseAsync(string name, Func<CancellationToken, Task> job, CancellationToken stopping)

@@ -15,8 +15,6 @@ internal sealed class CertificateExpiry(
     TimeProvider time
 )
 {
-    private const string MetricName = "kvstore_certificate_expiration_timestamp_seconds";
-
     /// <summary>The Prometheus alert CertificateExpires uses the same 30 days.</summary>
     private static readonly TimeSpan _warnBefore = TimeSpan.FromDays(30);
 
@@ -53,9 +51,9 @@ internal sealed class CertificateExpiry(
 
     public void WriteTo(PrometheusText text)
     {
-        text.Family(MetricName);
+        text.Family(MetricTable.CertificateExpirationTimestampSeconds);
         foreach (var (path, certificate) in FirstToExpire())
-            text.Sample(MetricName, PrometheusText.Label("file", path), EndOf(certificate).ToUnixTimeSeconds());
+            text.Sample(PrometheusText.Label("file", path), EndOf(certificate).ToUnixTimeSeconds());
     }
 
     /// <summary>Checks the certificates that a listener has just reloaded from these files.</summary>

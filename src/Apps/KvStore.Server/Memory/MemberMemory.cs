@@ -106,9 +106,9 @@ internal sealed class MemberMemory
 
     public void WriteTo(PrometheusText text, KeyMemory keys)
     {
-        text.Only("kvstore_memory_budget_bytes", _budget.Bytes);
-        text.Only("kvstore_memory_keys_ratio", keys.Fill);
-        text.Only("kvstore_memory_clients_ratio", (double)Clients.HeldBytes / Clients.BytesMax);
+        text.Only(MetricTable.MemoryBudgetBytes, _budget.Bytes);
+        text.Only(MetricTable.MemoryKeysRatio, keys.Fill);
+        text.Only(MetricTable.MemoryClientsRatio, (double)Clients.HeldBytes / Clients.BytesMax);
     }
 
     private void EmptyCache()

@@ -9,8 +9,6 @@ namespace KvStore.Server;
 /// </summary>
 internal sealed class ApplyTimes(TimeProvider time)
 {
-    private const string Family = "etcd_server_apply_duration_seconds";
-
     private static readonly double[] _buckets = Histogram.Exponential(0.0001, 2, 20);
 
     private readonly ConcurrentDictionary<(CommandKind Kind, bool Done), Histogram> _times = new();
@@ -26,7 +24,7 @@ internal sealed class ApplyTimes(TimeProvider time)
         if (kind != CommandKind.None)
             _times
                 .GetOrAdd((kind, isDone), static key => new Histogram(
-                    Family,
+                    MetricTable.ServerApplyDurationSeconds,
                     _buckets,
                     $"op=\"{NameOf(key.Kind)}\",success=\"{(key.Done ? "true" : "false")}\",version=\"v3\""
                 ))
@@ -37,7 +35,7 @@ internal sealed class ApplyTimes(TimeProvider time)
 
     public void WriteTo(PrometheusText text)
     {
-        text.Family(Family);
+        text.Family(MetricTable.ServerApplyDurationSeconds);
         foreach (var (_, times) in _times.ToArray().OrderBy(entry => entry.Key))
             times.WriteTo(text);
     }

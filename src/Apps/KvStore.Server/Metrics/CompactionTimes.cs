@@ -10,17 +10,17 @@ internal sealed class CompactionTimes(TimeProvider time)
 {
     // In milliseconds, as in etcd.
     private readonly Histogram _total = new(
-        "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds",
+        MetricTable.MvccDbCompactionTotalDurationMilliseconds,
         Histogram.Exponential(100, 2, 14)
     );
     private readonly Histogram _pauses = new(
-        "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds",
+        MetricTable.MvccDbCompactionPauseDurationMilliseconds,
         Histogram.Exponential(1, 2, 13)
     );
 
     /// <summary>Each step changes both the store and the index, so both metrics get its time.</summary>
     private readonly Histogram _indexPauses = new(
-        "etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds",
+        MetricTable.MvccIndexCompactionPauseDurationMilliseconds,
         Histogram.Exponential(0.5, 2, 14)
     );
 

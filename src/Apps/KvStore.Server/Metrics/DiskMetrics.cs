@@ -24,16 +24,16 @@ internal sealed class DiskMetrics(IFileSystem files, IEnumerable<string> directo
 
     public void WriteTo(PrometheusText text)
     {
-        Write("kvstore_disk_free_bytes", static disk => disk.FreeBytes);
-        Write("kvstore_disk_size_bytes", static disk => disk.TotalBytes);
-        Write("kvstore_disk_free_inodes", static disk => disk.FreeInodes);
-        Write("kvstore_disk_inodes", static disk => disk.TotalInodes);
+        Write(MetricTable.DiskFreeBytes, static disk => disk.FreeBytes);
+        Write(MetricTable.DiskSizeBytes, static disk => disk.TotalBytes);
+        Write(MetricTable.DiskFreeInodes, static disk => disk.FreeInodes);
+        Write(MetricTable.DiskInodes, static disk => disk.TotalInodes);
 
-        void Write(string name, Func<DiskSpace, long> figure)
+        void Write(Metric metric, Func<DiskSpace, long> figure)
         {
-            text.Family(name);
+            text.Family(metric);
             foreach (var (directory, disk) in _disks.Last!)
-                text.Sample(name, PrometheusText.Label("directory", directory), figure(disk));
+                text.Sample(PrometheusText.Label("directory", directory), figure(disk));
         }
     }
 

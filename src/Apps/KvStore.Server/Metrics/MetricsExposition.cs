@@ -15,13 +15,10 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
 
     private static readonly double[] _latencyBuckets = Histogram.Exponential(0.001, 2, 14);
 
-    private readonly Histogram _walSync = new("etcd_disk_wal_fsync_duration_seconds", _latencyBuckets);
-    private readonly Histogram _walWrite = new("etcd_disk_wal_write_duration_seconds", _latencyBuckets);
-    private readonly Histogram _backendCommit = new("etcd_disk_backend_commit_duration_seconds", _latencyBuckets);
-    private readonly Histogram _backendWrite = new(
-        "etcd_debugging_disk_backend_commit_write_duration_seconds",
-        _latencyBuckets
-    );
+    private readonly Histogram _walSync = new(MetricTable.DiskWalFsyncDurationSeconds, _latencyBuckets);
+    private readonly Histogram _walWrite = new(MetricTable.DiskWalWriteDurationSeconds, _latencyBuckets);
+    private readonly Histogram _backendCommit = new(MetricTable.DiskBackendCommitDurationSeconds, _latencyBuckets);
+    private readonly Histogram _backendWrite = new(MetricTable.DiskBackendCommitWriteDurationSeconds, _latencyBuckets);
 
     /// <summary>
     /// etcd's metrics of snapshot files. In KvStore, they show flushes of the store, after which old log entries can be
@@ -29,9 +26,9 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
     /// </summary>
     private readonly Histogram[] _flushes =
     [
-        new("etcd_snap_fsync_duration_seconds", _latencyBuckets),
-        new("etcd_snap_db_fsync_duration_seconds", _latencyBuckets),
-        new("etcd_debugging_snap_save_total_duration_seconds", _latencyBuckets),
+        new(MetricTable.SnapFsyncDurationSeconds, _latencyBuckets),
+        new(MetricTable.SnapDbFsyncDurationSeconds, _latencyBuckets),
+        new(MetricTable.SnapSaveTotalDurationSeconds, _latencyBuckets),
     ];
 
     /// <summary>
@@ -39,9 +36,9 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
     /// </summary>
     private readonly Histogram[] _never =
     [
-        new("etcd_debugging_disk_backend_commit_rebalance_duration_seconds", _latencyBuckets),
-        new("etcd_debugging_disk_backend_commit_spill_duration_seconds", _latencyBuckets),
-        new("etcd_debugging_snap_save_marshalling_duration_seconds", _latencyBuckets),
+        new(MetricTable.DiskBackendCommitRebalanceDurationSeconds, _latencyBuckets),
+        new(MetricTable.DiskBackendCommitSpillDurationSeconds, _latencyBuckets),
+        new(MetricTable.SnapSaveMarshallingDurationSeconds, _latencyBuckets),
     ];
 
     private readonly ScrapeCounts _scrapes = new();
@@ -134,14 +131,14 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
         Histogram[] histograms = [_walSync, _walWrite, _backendCommit, _backendWrite, .. _flushes, .. _never];
         foreach (var histogram in histograms)
             histogram.WriteFamilyTo(text);
-        string[] alwaysZero =
+        Metric[] alwaysZero =
         [
-            "etcd_debugging_store_expires_total",
-            "etcd_debugging_store_watch_requests_total",
-            "etcd_debugging_store_watchers",
+            MetricTable.StoreExpiresTotal,
+            MetricTable.StoreWatchRequestsTotal,
+            MetricTable.StoreWatchers,
         ];
-        foreach (var name in alwaysZero)
-            text.Only(name, 0);
+        foreach (var metric in alwaysZero)
+            text.Only(metric, 0);
         Trace?.WriteTo(text);
         Certificates?.WriteTo(text);
         _disks.WriteTo(text);
@@ -149,24 +146,23 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
         (Audit?.Counts ?? default).WriteTo(text);
         MemberArchive.WriteMetrics(text, Archive);
         Peers.WriteTo(text, status, Network?.Counters ?? []);
-        text.Family("etcd_server_feature_enabled");
+        text.Family(MetricTable.ServerFeatureEnabled);
         foreach (var gate in FeatureGates.All)
             text.Sample(
-                "etcd_server_feature_enabled",
                 $"name=\"{gate.Name}\",stage=\"{(gate.IsBeta ? "BETA" : "ALPHA")}\"",
                 options.Gates.IsEnabled(gate.Name) ? 1 : 0
             );
-        text.Only("etcd_server_slow_apply_total", slow.SlowApplies);
-        text.Only("etcd_server_quota_backend_bytes", options.QuotaBytes);
-        text.Only("etcd_server_version", 1, $"server_version=\"{HelpText.ApiVersion}\"");
+        text.Only(MetricTable.ServerSlowApplyTotal, slow.SlowApplies);
+        text.Only(MetricTable.ServerQuotaBackendBytes, options.QuotaBytes);
+        text.Only(MetricTable.ServerVersion, 1, $"server_version=\"{HelpText.ApiVersion}\"");
         text.Only(
-            "etcd_server_go_version",
+            MetricTable.ServerGoVersion,
             1,
             PrometheusText.Label("server_go_version", RuntimeInformation.FrameworkDescription)
         );
-        text.Only("kvstore_founding_allowed", options.AutoStart is { AllowsFounding: true } ? 1 : 0);
-        text.Only("kvstore_build_info", 1, PrometheusText.Label("release", HelpText.Release));
-        text.Only("kvstore_client_connections", clients.Open).Only("kvstore_client_connections_max", clients.Max);
+        text.Only(MetricTable.FoundingAllowed, options.AutoStart is { AllowsFounding: true } ? 1 : 0);
+        text.Only(MetricTable.BuildInfo, 1, PrometheusText.Label("release", HelpText.Release));
+        text.Only(MetricTable.ClientConnections, clients.Open).Only(MetricTable.ClientConnectionsMax, clients.Max);
         RunRecord.OfProcess.WriteTo(text);
         Jobs?.WriteTo(text);
         ProcessFacts.WriteTo(text);

@@ -35,7 +35,7 @@ internal sealed class PeerMetrics
     public void OnRoundTrip(MemberId peer, TimeSpan time) =>
         _roundTrips
             .GetOrAdd(peer, static peer => new Histogram(
-                "etcd_network_peer_round_trip_time_seconds",
+                MetricTable.NetworkPeerRoundTripTimeSeconds,
                 _roundTripSeconds,
                 $"To=\"{peer}\""
             ))
@@ -46,61 +46,57 @@ internal sealed class PeerMetrics
         var others = status.Members.Select(member => member.Id).Where(id => id != status.Self).ToArray();
         string Pair(MemberId peer) => $"Local=\"{status.Self}\",Remote=\"{peer}\"";
         // As in etcd, the list includes this member, and removed members with the value 0.
-        text.Family("etcd_network_known_peers");
+        text.Family(MetricTable.NetworkKnownPeers);
         foreach (var member in status.Members)
-            text.Sample("etcd_network_known_peers", Pair(member.Id), 1);
+            text.Sample(Pair(member.Id), 1);
         foreach (var removed in status.RemovedMembers)
-            text.Sample("etcd_network_known_peers", Pair(removed), 0);
-        text.Family("etcd_network_active_peers");
+            text.Sample(Pair(removed), 0);
+        text.Family(MetricTable.NetworkActivePeers);
         foreach (var peer in others)
-            text.Sample(
-                "etcd_network_active_peers",
-                Pair(peer),
-                _connected.Keys.Any(connection => connection.Peer == peer) ? 1 : 0
-            );
-        text.Family("etcd_network_disconnected_peers_total");
+            text.Sample(Pair(peer), _connected.Keys.Any(connection => connection.Peer == peer) ? 1 : 0);
+        text.Family(MetricTable.NetworkDisconnectedPeersTotal);
         // Only the dictionary's own ToArray is atomic. OrderBy alone throws if an entry is added while it copies.
         foreach (var (peer, count) in _disconnections.ToArray().OrderBy(entry => entry.Key.Value))
-            text.Sample("etcd_network_disconnected_peers_total", Pair(peer), count);
+            text.Sample(Pair(peer), count);
         WriteCounters(text, [.. counters.OrderBy(peer => peer.Member.Value)]);
-        text.Family("etcd_network_peer_round_trip_time_seconds");
+        text.Family(MetricTable.NetworkPeerRoundTripTimeSeconds);
         foreach (var (_, times) in _roundTrips.ToArray().OrderBy(entry => entry.Key.Value))
             times.WriteTo(text);
-        text.Family("kvstore_peer_log_diverged");
+        text.Family(MetricTable.PeerLogDiverged);
         foreach (var peer in others)
-            text.Sample("kvstore_peer_log_diverged", $"Remote=\"{peer}\"", HasDiverged?.Invoke(peer) == true ? 1 : 0);
+            text.Sample($"Remote=\"{peer}\"", HasDiverged?.Invoke(peer) == true ? 1 : 0);
         WriteRivals(text, Rivals?.Current ?? []);
     }
 
     private static void WriteRivals(PrometheusText text, IReadOnlyList<Rival> rivals)
     {
-        text.Family("kvstore_rival_revision");
+        text.Family(MetricTable.RivalRevision);
         foreach (var rival in rivals)
-            text.Sample("kvstore_rival_revision", $"Remote=\"{rival.Id}\"", rival.Revision);
-        text.Family("kvstore_rival_has_leader");
+            text.Sample($"Remote=\"{rival.Id}\"", rival.Revision);
+        text.Family(MetricTable.RivalHasLeader);
         foreach (var rival in rivals)
         {
             if (rival.HasLeader is { } hasLeader)
-                text.Sample("kvstore_rival_has_leader", $"Remote=\"{rival.Id}\"", hasLeader ? 1 : 0);
+                text.Sample($"Remote=\"{rival.Id}\"", hasLeader ? 1 : 0);
         }
     }
 
     private static void WriteCounters(PrometheusText text, PeerCounters[] peers)
     {
-        (string Name, string Label, Func<PeerCounters, long> Value)[] families =
+        (Metric Metric, string Label, Func<PeerCounters, long> Value)[] families =
         [
-            ("etcd_network_peer_sent_bytes_total", "To", peer => peer.BytesSent),
-            ("etcd_network_peer_received_bytes_total", "From", peer => peer.BytesReceived),
-            ("etcd_network_peer_sent_failures_total", "To", peer => peer.SendFailures),
-            ("etcd_network_peer_received_failures_total", "From", peer => peer.ReceiveFailures),
-            ("kvstore_peer_dropped_messages_total", "To", peer => peer.FramesDropped),
-            ("kvstore_peer_url_unreachable", "To", peer => peer.IsOneWay ? 1 : 0),
+            (MetricTable.NetworkPeerSentBytesTotal, "To", peer => peer.BytesSent),
+            (MetricTable.NetworkPeerReceivedBytesTotal, "From", peer => peer.BytesReceived),
+            (MetricTable.NetworkPeerSentFailuresTotal, "To", peer => peer.SendFailures),
+            (MetricTable.NetworkPeerReceivedFailuresTotal, "From", peer => peer.ReceiveFailures),
+            (MetricTable.PeerDroppedMessagesTotal, "To", peer => peer.FramesDropped),
+            (MetricTable.PeerUrlUnreachable, "To", peer => peer.IsOneWay ? 1 : 0),
         ];
-        foreach (var (name, label, value) in families)
+        foreach (var (metric, label, value) in families)
         {
-            text.Family(name);
+            text.Family(metric);
             foreach (var peer in peers)
-                text.Sample(name, $"{label}=\"{peer.Member}\"", value(peer));
+                text.Sample($"{label}=\"{peer.Member}\"", value(peer));
         }
     }
 }

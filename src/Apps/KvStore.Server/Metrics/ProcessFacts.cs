@@ -15,24 +15,24 @@ internal static class ProcessFacts
     public static void WriteTo(PrometheusText text)
     {
         using var process = Process.GetCurrentProcess();
-        text.Only("process_resident_memory_bytes", process.WorkingSet64);
-        text.Only("process_virtual_memory_bytes", process.VirtualMemorySize64);
+        text.Only(MetricTable.ProcessResidentMemoryBytes, process.WorkingSet64);
+        text.Only(MetricTable.ProcessVirtualMemoryBytes, process.VirtualMemorySize64);
         // As in etcd, "unlimited" is shown as the largest 64-bit number.
-        text.Only("process_virtual_memory_max_bytes", SoftLimit("Max address space") ?? ulong.MaxValue);
+        text.Only(MetricTable.ProcessVirtualMemoryMaxBytes, SoftLimit("Max address space") ?? ulong.MaxValue);
         var traffic = Rows("/proc/self/net/netstat", "IpExt:");
-        text.Only("process_network_receive_bytes_total", Column(traffic, "InOctets"));
-        text.Only("process_network_transmit_bytes_total", Column(traffic, "OutOctets"));
-        text.Only("process_cpu_seconds_total", process.TotalProcessorTime.TotalSeconds);
+        text.Only(MetricTable.ProcessNetworkReceiveBytesTotal, Column(traffic, "InOctets"));
+        text.Only(MetricTable.ProcessNetworkTransmitBytesTotal, Column(traffic, "OutOctets"));
+        text.Only(MetricTable.ProcessCpuSecondsTotal, process.TotalProcessorTime.TotalSeconds);
         text.Only(
-            "process_start_time_seconds",
+            MetricTable.ProcessStartTimeSeconds,
             new DateTimeOffset(process.StartTime).ToUnixTimeMilliseconds() / 1000.0
         );
         var used = OpenDescriptors;
         var limit = DescriptorLimit;
-        text.Only("process_open_fds", used);
-        text.Only("process_max_fds", limit);
-        text.Only("os_fd_used", used);
-        text.Only("os_fd_limit", limit);
+        text.Only(MetricTable.ProcessOpenFds, used);
+        text.Only(MetricTable.ProcessMaxFds, limit);
+        text.Only(MetricTable.OsFdUsed, used);
+        text.Only(MetricTable.OsFdLimit, limit);
     }
 
     /// <summary>Null: unknown or unlimited.</summary>

@@ -5,8 +5,6 @@ namespace KvStore.Server;
 /// <summary>Counts requests for /metrics, as Prometheus' library does. Thread-safe.</summary>
 internal sealed class ScrapeCounts
 {
-    private const string Total = "promhttp_metric_handler_requests_total";
-
     private long _inFlight;
     private long _answered;
     private long _failed;
@@ -36,11 +34,11 @@ internal sealed class ScrapeCounts
 
     private void WriteTo(PrometheusText text)
     {
-        text.Only("promhttp_metric_handler_requests_in_flight", Interlocked.Read(ref _inFlight));
-        text.Family(Total);
-        text.Sample(Total, "code=\"200\"", Interlocked.Read(ref _answered));
-        text.Sample(Total, "code=\"500\"", Interlocked.Read(ref _failed));
+        text.Only(MetricTable.PromhttpMetricHandlerRequestsInFlight, Interlocked.Read(ref _inFlight));
+        text.Family(MetricTable.PromhttpMetricHandlerRequestsTotal);
+        text.Sample("code=\"200\"", Interlocked.Read(ref _answered));
+        text.Sample("code=\"500\"", Interlocked.Read(ref _failed));
         // Always 0: Prometheus' library answers 503 above a limit of parallel scrapes, which KvStore does not have.
-        text.Sample(Total, "code=\"503\"", 0);
+        text.Sample("code=\"503\"", 0);
     }
 }

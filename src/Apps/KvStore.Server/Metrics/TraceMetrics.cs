@@ -16,8 +16,8 @@ internal sealed class TraceMetrics(ITraceSink next, TimeProvider time) : ITraceS
 
     private readonly ApplyTimes _applied = new(time);
     private readonly CompactionTimes _compactions = new(time);
-    private readonly Histogram _leaseSeconds = new("etcd_debugging_lease_ttl_total", Histogram.Exponential(1, 2, 24));
-    private readonly Histogram _snapshotSaved = new("etcd_snap_db_save_total_duration_seconds", _snapshotSeconds);
+    private readonly Histogram _leaseSeconds = new(MetricTable.LeaseTtlTotal, Histogram.Exponential(1, 2, 24));
+    private readonly Histogram _snapshotSaved = new(MetricTable.SnapDbSaveTotalDurationSeconds, _snapshotSeconds);
     private readonly ConcurrentDictionary<MemberId, Transfers> _sends = new();
     private readonly ConcurrentDictionary<MemberId, Transfers> _receipts = new();
 
@@ -80,17 +80,17 @@ internal sealed class TraceMetrics(ITraceSink next, TimeProvider time) : ITraceS
                 Interlocked.Increment(ref _leasesExpired);
                 break;
             case TraceKind.SnapshotSendStarted:
-                Of(_sends, "send", "To", new MemberId(traceEvent.A)).Begin(time.GetTimestamp());
+                SendsTo(new MemberId(traceEvent.A)).Begin(time.GetTimestamp());
                 break;
             case TraceKind.SnapshotSendFinished:
-                Of(_sends, "send", "To", new MemberId(traceEvent.A)).End(string.IsNullOrEmpty(traceEvent.Detail), time);
+                SendsTo(new MemberId(traceEvent.A)).End(string.IsNullOrEmpty(traceEvent.Detail), time);
                 break;
             case TraceKind.SnapshotReceiveStarted:
                 _senders[traceEvent.B] = new MemberId(traceEvent.A);
-                Of(_receipts, "receive", "From", new MemberId(traceEvent.A)).Begin(time.GetTimestamp());
+                ReceiptsFrom(new MemberId(traceEvent.A)).Begin(time.GetTimestamp());
                 break;
             case TraceKind.SnapshotReceiveFinished when _senders.TryRemove(traceEvent.A, out var from):
-                EndReceipt(Of(_receipts, "receive", "From", from), string.IsNullOrEmpty(traceEvent.Detail));
+                EndReceipt(ReceiptsFrom(from), string.IsNullOrEmpty(traceEvent.Detail));
                 break;
             case TraceKind.SnapshotInstalled:
                 Interlocked.Exchange(ref _snapshotsToInstall, 0);
@@ -102,18 +102,26 @@ internal sealed class TraceMetrics(ITraceSink next, TimeProvider time) : ITraceS
 
     public void WriteTo(PrometheusText text)
     {
-        text.Only("etcd_disk_wal_write_bytes_total", Interlocked.Read(ref _logBytes));
-        text.Only("etcd_debugging_mvcc_db_compaction_keys_total", Interlocked.Read(ref _versionsRemoved));
-        text.Only("etcd_debugging_mvcc_db_compaction_last", Interlocked.Read(ref _lastCompaction));
-        text.Only("etcd_debugging_server_lease_expired_total", Interlocked.Read(ref _leasesExpired));
-        text.Only("kvstore_store_scrubs_total", Interlocked.Read(ref _scrubs));
-        text.Only("etcd_server_snapshot_apply_in_progress_total", Interlocked.Read(ref _snapshotsToInstall));
+        text.Only(MetricTable.DiskWalWriteBytesTotal, Interlocked.Read(ref _logBytes));
+        text.Only(MetricTable.MvccDbCompactionKeysTotal, Interlocked.Read(ref _versionsRemoved));
+        text.Only(MetricTable.MvccDbCompactionLast, Interlocked.Read(ref _lastCompaction));
+        text.Only(MetricTable.ServerLeaseExpiredTotal, Interlocked.Read(ref _leasesExpired));
+        text.Only(MetricTable.StoreScrubsTotal, Interlocked.Read(ref _scrubs));
+        text.Only(MetricTable.ServerSnapshotApplyInProgressTotal, Interlocked.Read(ref _snapshotsToInstall));
         _applied.WriteTo(text);
         _compactions.WriteTo(text);
         _leaseSeconds.WriteFamilyTo(text);
         _snapshotSaved.WriteFamilyTo(text);
-        Write(text, "etcd_network_snapshot_send", _sends);
-        Write(text, "etcd_network_snapshot_receive", _receipts);
+        var sends = InOrder(_sends);
+        Write(text, MetricTable.NetworkSnapshotSendInflightsTotal, sends, static each => each.InFlight);
+        Write(text, MetricTable.NetworkSnapshotSendSuccess, sends, static each => each.Successes);
+        Write(text, MetricTable.NetworkSnapshotSendFailures, sends, static each => each.Failures);
+        WriteDurations(text, MetricTable.NetworkSnapshotSendTotalDurationSeconds, sends);
+        var receipts = InOrder(_receipts);
+        Write(text, MetricTable.NetworkSnapshotReceiveInflightsTotal, receipts, static each => each.InFlight);
+        Write(text, MetricTable.NetworkSnapshotReceiveSuccess, receipts, static each => each.Successes);
+        Write(text, MetricTable.NetworkSnapshotReceiveFailures, receipts, static each => each.Failures);
+        WriteDurations(text, MetricTable.NetworkSnapshotReceiveTotalDurationSeconds, receipts);
     }
 
     private void EndReceipt(Transfers receipt, bool succeeded)
@@ -125,36 +133,33 @@ internal sealed class TraceMetrics(ITraceSink next, TimeProvider time) : ITraceS
         Interlocked.Exchange(ref _snapshotsToInstall, 1);
     }
 
-    private static Transfers Of(
-        ConcurrentDictionary<MemberId, Transfers> transfers,
-        string way,
-        string label,
-        MemberId peer
-    ) =>
-        transfers.GetOrAdd(peer, member => new Transfers(
-            $"etcd_network_snapshot_{way}_total_duration_seconds",
-            $"{label}=\"{member}\""
-        ));
+    private Transfers SendsTo(MemberId peer) =>
+        _sends.GetOrAdd(peer, static to => new(MetricTable.NetworkSnapshotSendTotalDurationSeconds, $"To=\"{to}\""));
 
-    private static void Write(PrometheusText text, string name, ConcurrentDictionary<MemberId, Transfers> all)
+    private Transfers ReceiptsFrom(MemberId peer) =>
+        _receipts.GetOrAdd(peer, static from =>
+            new(MetricTable.NetworkSnapshotReceiveTotalDurationSeconds, $"From=\"{from}\"")
+        );
+
+    private static Transfers[] InOrder(ConcurrentDictionary<MemberId, Transfers> all) =>
+        [.. all.ToArray().OrderBy(entry => entry.Key.Value).Select(entry => entry.Value)];
+
+    private static void Write(PrometheusText text, Metric metric, Transfers[] transfers, Func<Transfers, long> value)
     {
-        var transfers = all.ToArray().OrderBy(entry => entry.Key.Value).Select(entry => entry.Value).ToArray();
-        text.Family(name + "_inflights_total");
+        text.Family(metric);
         foreach (var transfer in transfers)
-            text.Sample(name + "_inflights_total", transfer.Label, transfer.InFlight);
-        text.Family(name + "_success");
-        foreach (var transfer in transfers)
-            text.Sample(name + "_success", transfer.Label, transfer.Successes);
-        text.Family(name + "_failures");
-        foreach (var transfer in transfers)
-            text.Sample(name + "_failures", transfer.Label, transfer.Failures);
-        text.Family(name + "_total_duration_seconds");
+            text.Sample(transfer.Label, value(transfer));
+    }
+
+    private static void WriteDurations(PrometheusText text, Metric metric, Transfers[] transfers)
+    {
+        text.Family(metric);
         foreach (var transfer in transfers)
             transfer.Durations.WriteTo(text);
     }
 
     /// <summary>Counts the snapshot transfers to or from one member, which run one at a time.</summary>
-    private sealed class Transfers(string name, string label)
+    private sealed class Transfers(Metric durations, string label)
     {
         private long _began;
         private long _inFlight;
@@ -163,7 +168,7 @@ internal sealed class TraceMetrics(ITraceSink next, TimeProvider time) : ITraceS
 
         public string Label => label;
 
-        public Histogram Durations { get; } = new(name, _snapshotSeconds, label);
+        public Histogram Durations { get; } = new(durations, _snapshotSeconds, label);
 
         public long InFlight => Interlocked.Read(ref _inFlight);
 

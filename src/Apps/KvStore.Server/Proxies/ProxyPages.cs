@@ -52,21 +52,15 @@ internal sealed class ProxyPages(GrpcProxy proxy)
 
     private string OwnMetrics()
     {
-        const string Started = "grpc_server_started_total",
-            Handled = "grpc_server_handled_total";
-        var text = new PrometheusText().Family(Started);
+        var text = new PrometheusText().Family(MetricTable.GrpcServerStartedTotal);
         foreach (var counters in proxy.Table.Counters)
-            text.Sample(Started, CallMetrics.Labels(counters.Method), counters.Started);
-        text.Family(Handled);
+            text.Sample(CallMetrics.Labels(counters.Method), counters.Started);
+        text.Family(MetricTable.GrpcServerHandledTotal);
         foreach (var counters in proxy.Table.Counters)
         {
             var codes = Enum.GetValues<StatusCode>().Where(code => code == StatusCode.OK || counters.Handled(code) > 0);
             foreach (var code in codes)
-                text.Sample(
-                    Handled,
-                    $"grpc_code=\"{code}\",{CallMetrics.Labels(counters.Method)}",
-                    counters.Handled(code)
-                );
+                text.Sample($"grpc_code=\"{code}\",{CallMetrics.Labels(counters.Method)}", counters.Handled(code));
         }
 
         ProcessFacts.WriteTo(text);

@@ -227,9 +227,9 @@ public sealed class AuditQueue : IDisposable
 public readonly record struct AuditCounts(long Written, long Dropped, long Refused, long QueuedBytes, bool IsBehind)
 {
     public void WriteTo(PrometheusText text) =>
-        text.Only("kvstore_audit_lines_written_total", Written)
-            .Only("kvstore_audit_lines_dropped_total", Dropped)
-            .Only("kvstore_audit_calls_refused_total", Refused)
-            .Only("kvstore_audit_queued_bytes", QueuedBytes)
-            .Only("kvstore_audit_behind", IsBehind ? 1 : 0);
+        text.Only(MetricTable.AuditLinesWrittenTotal, Written)
+            .Only(MetricTable.AuditLinesDroppedTotal, Dropped)
+            .Only(MetricTable.AuditCallsRefusedTotal, Refused)
+            .Only(MetricTable.AuditQueuedBytes, QueuedBytes)
+            .Only(MetricTable.AuditBehind, IsBehind ? 1 : 0);
 }

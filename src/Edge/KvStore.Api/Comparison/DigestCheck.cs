@@ -49,9 +49,9 @@ public sealed class DigestCheck(IKvNode node, MemberComparison comparison, TimeP
 
     public void WriteTo(PrometheusText text)
     {
-        text.Family("kvstore_peer_data_differs");
+        text.Family(MetricTable.PeerDataDiffers);
         foreach (var (voter, verdict) in _verdicts.OrderBy(static entry => entry.Key.Value))
-            text.Sample("kvstore_peer_data_differs", $"Remote=\"{voter}\"", verdict.Differs ? 1 : 0);
+            text.Sample($"Remote=\"{voter}\"", verdict.Differs ? 1 : 0);
     }
 
     /// <summary>Compares once. A voter that cannot be compared now keeps its last verdict.</summary>

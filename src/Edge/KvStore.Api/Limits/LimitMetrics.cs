@@ -8,25 +8,21 @@ namespace KvStore.Api;
 /// </summary>
 internal sealed class LimitMetrics(IKvNode node, LimitAccounts accounts)
 {
-    private const string Maximum = "kvstore_limit_max";
-    private const string Used = "kvstore_limit_used";
-    private const string Refused = "kvstore_limit_refused_total";
-
     public void WriteTo(PrometheusText text)
     {
         var figures = node.Limits.All.SelectMany(FiguresOf).Where(static figure => figure.Max > 0).ToList();
-        text.Family(Maximum);
+        text.Family(MetricTable.LimitMax);
         foreach (var figure in figures)
-            text.Sample(Maximum, figure.Labels, figure.Max);
-        text.Family(Refused);
+            text.Sample(figure.Labels, figure.Max);
+        text.Family(MetricTable.LimitRefusedTotal);
         foreach (var figure in figures)
-            text.Sample(Refused, figure.Labels, accounts.Refusals(figure.Limit, figure.Kind));
-        text.Family(Used);
+            text.Sample(figure.Labels, accounts.Refusals(figure.Limit, figure.Kind));
+        text.Family(MetricTable.LimitUsed);
         using var view = node.OpenView();
         foreach (var figure in figures.Where(static figure => figure.Kind is LimitKind.Keys or LimitKind.Bytes))
         {
             var used = figure.Limit.Measure(view);
-            text.Sample(Used, figure.Labels, figure.Kind == LimitKind.Keys ? used.Keys : used.Bytes);
+            text.Sample(figure.Labels, figure.Kind == LimitKind.Keys ? used.Keys : used.Bytes);
         }
     }
 

@@ -33,7 +33,7 @@ public sealed class CallMetrics(GrpcServiceTable table, bool measuresTime)
     private readonly FrozenDictionary<RpcMethod, Histogram> _times = measuresTime
         ? table.Counters.ToFrozenDictionary(
             counters => counters.Method,
-            counters => new Histogram("grpc_server_handling_seconds", _seconds, Labels(counters.Method))
+            counters => new Histogram(MetricTable.GrpcServerHandlingSeconds, _seconds, Labels(counters.Method))
         )
         : FrozenDictionary<RpcMethod, Histogram>.Empty;
 
@@ -96,7 +96,7 @@ public sealed class CallMetrics(GrpcServiceTable table, bool measuresTime)
 
     public void WriteTo(PrometheusText text, GrpcMiddleware middleware)
     {
-        text.Family("etcd_server_client_requests_total");
+        text.Family(MetricTable.ServerClientRequestsTotal);
         foreach (
             var (version, counts) in _byVersion
                 .ToArray()
@@ -105,45 +105,37 @@ public sealed class CallMetrics(GrpcServiceTable table, bool measuresTime)
         )
         {
             var label = PrometheusText.Label("client_api_version", version);
-            text.Sample(
-                "etcd_server_client_requests_total",
-                $"{label},type=\"unary\"",
-                Interlocked.Read(ref counts[0])
-            );
-            text.Sample(
-                "etcd_server_client_requests_total",
-                $"{label},type=\"stream\"",
-                Interlocked.Read(ref counts[1])
-            );
+            text.Sample($"{label},type=\"unary\"", Interlocked.Read(ref counts[0]));
+            text.Sample($"{label},type=\"stream\"", Interlocked.Read(ref counts[1]));
         }
 
-        text.Only("etcd_network_client_grpc_received_bytes_total", middleware.BytesReceived);
-        text.Only("etcd_network_client_grpc_sent_bytes_total", middleware.BytesSent);
-        text.Family("etcd_server_request_duration_seconds");
+        text.Only(MetricTable.NetworkClientGrpcReceivedBytesTotal, middleware.BytesReceived);
+        text.Only(MetricTable.NetworkClientGrpcSentBytesTotal, middleware.BytesSent);
+        text.Family(MetricTable.ServerRequestDurationSeconds);
         foreach (var (_, (failed, done)) in _requests.OrderBy(entry => entry.Key, StringComparer.Ordinal))
         {
             failed.WriteTo(text);
             done.WriteTo(text);
         }
 
-        text.Family("etcd_server_range_duration_seconds");
+        text.Family(MetricTable.ServerRangeDurationSeconds);
         _ranges.Failed.WriteTo(text);
         _ranges.Done.WriteTo(text);
-        text.Family("etcd_network_server_stream_failures_total");
+        text.Family(MetricTable.NetworkServerStreamFailuresTotal);
         foreach (var (api, count) in _streamFailures.ToArray().OrderBy(entry => entry.Key, StringComparer.Ordinal))
-            text.Sample("etcd_network_server_stream_failures_total", $"API=\"{api}\",Type=\"receive\"", count);
+            text.Sample($"API=\"{api}\",Type=\"receive\"", count);
         if (!measuresTime)
             return;
-        text.Family("grpc_server_handling_seconds");
+        text.Family(MetricTable.GrpcServerHandlingSeconds);
         foreach (var histogram in _times.OrderBy(entry => entry.Key.Path, StringComparer.Ordinal))
             histogram.Value.WriteTo(text);
     }
 
     private static Histogram OfRequest(RpcMethod method, string success) =>
-        new("etcd_server_request_duration_seconds", _requestSeconds, $"success=\"{success}\",type=\"{method.Name}\"");
+        new(MetricTable.ServerRequestDurationSeconds, _requestSeconds, $"success=\"{success}\",type=\"{method.Name}\"");
 
     private static Histogram OfRange(string success) =>
-        new("etcd_server_range_duration_seconds", _rangeSeconds, $"success=\"{success}\"");
+        new(MetricTable.ServerRangeDurationSeconds, _rangeSeconds, $"success=\"{success}\"");
 
     /// <summary>etcd's name for a method with a stream of requests; null for another method.</summary>
     private static string? ApiOf(RpcMethod method) =>

@@ -7,7 +7,7 @@ namespace KvStore.Api;
 /// </summary>
 public sealed class Histogram
 {
-    private readonly string _name;
+    private readonly Metric _metric;
     private readonly string _labels;
     private readonly double[] _bounds;
     private readonly long[] _counts;
@@ -15,16 +15,16 @@ public sealed class Histogram
     // The sum in ten-millionths (ticks, for seconds), because integers can be added without a lock.
     private long _sumTicks;
 
-    /// <param name="name">Name of the metric family.</param>
+    /// <param name="metric">The metric family.</param>
     /// <param name="bounds">
     /// Upper bounds of the buckets, in the unit of the values. One more bucket counts the values above.
     /// </param>
     /// <param name="labels">
     /// Labels of all samples, in the form that <see cref="PrometheusText.Sample"/> accepts.
     /// </param>
-    public Histogram(string name, double[] bounds, string labels = "")
+    public Histogram(Metric metric, double[] bounds, string labels = "")
     {
-        _name = name;
+        _metric = metric;
         _labels = labels;
         _bounds = bounds;
         _counts = new long[bounds.Length + 1];
@@ -53,7 +53,7 @@ public sealed class Histogram
 
     public void WriteFamilyTo(PrometheusText text)
     {
-        text.Family(_name);
+        text.Family(_metric);
         WriteTo(text);
     }
 
@@ -66,10 +66,10 @@ public sealed class Histogram
         {
             cumulative += Interlocked.Read(ref _counts[i]);
             var bound = i < _bounds.Length ? _bounds[i].ToString("R", CultureInfo.InvariantCulture) : "+Inf";
-            text.Sample(_name + "_bucket", $"{prefix}le=\"{bound}\"", cumulative);
+            text.Sample($"{prefix}le=\"{bound}\"", cumulative, "_bucket");
         }
 
-        text.Sample(_name + "_sum", _labels, TimeSpan.FromTicks(Interlocked.Read(ref _sumTicks)).TotalSeconds);
-        text.Sample(_name + "_count", _labels, cumulative);
+        text.Sample(_labels, TimeSpan.FromTicks(Interlocked.Read(ref _sumTicks)).TotalSeconds, "_sum");
+        text.Sample(_labels, cumulative, "_count");
     }
 }

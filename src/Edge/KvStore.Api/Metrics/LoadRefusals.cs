@@ -10,7 +10,6 @@ namespace KvStore.Api;
 /// </summary>
 public sealed class LoadRefusals(TimeProvider time, ILogger logger)
 {
-    private const string Metric = "kvstore_overload_refusals_total";
     private const long Never = long.MinValue;
 
     private readonly Dictionary<Overload, LogThrottle> _counts = Overload.All.ToDictionary(
@@ -39,8 +38,8 @@ public sealed class LoadRefusals(TimeProvider time, ILogger logger)
 
     internal void WriteTo(PrometheusText text)
     {
-        text.Family(Metric);
+        text.Family(MetricTable.OverloadRefusalsTotal);
         foreach (var cause in Overload.All)
-            text.Sample(Metric, PrometheusText.Label("cause", cause.Cause), _counts[cause].Count);
+            text.Sample(PrometheusText.Label("cause", cause.Cause), _counts[cause].Count);
     }
 }

@@ -62,8 +62,8 @@ public sealed class MemberMetrics
         _limits.WriteTo(text);
         _health.WriteTo(text);
         _measures.WriteTo(text);
-        text.Only("etcd_debugging_auth_revision", (long)_node.Auth.Revision.Value);
-        text.Only("kvstore_auth_tokens", _tokens.Count);
+        text.Only(MetricTable.AuthRevision, (long)_node.Auth.Revision.Value);
+        text.Only(MetricTable.AuthTokens, _tokens.Count);
     }
 
     private void WriteCalls(PrometheusText text)
@@ -72,57 +72,53 @@ public sealed class MemberMetrics
             .Counters.OrderBy(counters => counters.Method.Path, StringComparer.Ordinal)
             .Select(counters => (Labels: CallMetrics.Labels(counters.Method), Counters: counters))
             .ToList();
-        text.Family("grpc_server_started_total");
+        text.Family(MetricTable.GrpcServerStartedTotal);
         foreach (var (labels, counters) in methods)
-            text.Sample("grpc_server_started_total", labels, counters.Started);
-        text.Family("grpc_server_handled_total");
+            text.Sample(labels, counters.Started);
+        text.Family(MetricTable.GrpcServerHandledTotal);
         foreach (var (labels, counters) in methods)
         {
             foreach (var code in Enum.GetValues<StatusCode>())
-                text.Sample("grpc_server_handled_total", $"grpc_code=\"{code}\",{labels}", counters.Handled(code));
+                text.Sample($"grpc_code=\"{code}\",{labels}", counters.Handled(code));
         }
 
-        text.Family("grpc_server_msg_received_total");
+        text.Family(MetricTable.GrpcServerMsgReceivedTotal);
         foreach (var (labels, counters) in methods)
-            text.Sample("grpc_server_msg_received_total", labels, counters.MessagesReceived);
-        text.Family("grpc_server_msg_sent_total");
+            text.Sample(labels, counters.MessagesReceived);
+        text.Family(MetricTable.GrpcServerMsgSentTotal);
         foreach (var (labels, counters) in methods)
-            text.Sample("grpc_server_msg_sent_total", labels, counters.MessagesSent);
+            text.Sample(labels, counters.MessagesSent);
     }
 
     private void WriteServer(PrometheusText text)
     {
         var status = _node.Status;
-        text.Only("etcd_server_has_leader", status.HasLeader ? 1 : 0);
-        text.Only("etcd_server_is_leader", status.IsLeader ? 1 : 0);
-        text.Only("etcd_server_is_learner", status.IsLearner ? 1 : 0);
-        text.Only("etcd_server_id", 1, $"server_id=\"{status.Self}\"");
-        text.Only("etcd_server_leader_changes_seen_total", status.Counters.LeaderChanges);
-        text.Only("etcd_server_proposals_committed_total", status.CommitIndex.Value);
-        text.Only("etcd_server_proposals_applied_total", status.AppliedIndex.Value);
-        text.Only("etcd_server_proposals_pending", status.Counters.ProposalsHeld);
-        text.Only("etcd_server_proposals_failed_total", status.Counters.ProposalsFailed + _calls.FailedCommands);
-        text.Only("etcd_server_read_indexes_failed_total", status.Counters.ReadsFailed);
-        text.Only("etcd_server_slow_read_indexes_total", status.Counters.ReadsTimedOut);
-        text.Only("etcd_server_heartbeat_send_failures_total", status.Counters.HeartbeatsLate);
-        text.Only("etcd_server_learner_promote_successes", Handled("/etcdserverpb.Cluster/MemberPromote"));
+        text.Only(MetricTable.ServerHasLeader, status.HasLeader ? 1 : 0);
+        text.Only(MetricTable.ServerIsLeader, status.IsLeader ? 1 : 0);
+        text.Only(MetricTable.ServerIsLearner, status.IsLearner ? 1 : 0);
+        text.Only(MetricTable.ServerId, 1, $"server_id=\"{status.Self}\"");
+        text.Only(MetricTable.ServerLeaderChangesSeenTotal, status.Counters.LeaderChanges);
+        text.Only(MetricTable.ServerProposalsCommittedTotal, status.CommitIndex.Value);
+        text.Only(MetricTable.ServerProposalsAppliedTotal, status.AppliedIndex.Value);
+        text.Only(MetricTable.ServerProposalsPending, status.Counters.ProposalsHeld);
+        text.Only(MetricTable.ServerProposalsFailedTotal, status.Counters.ProposalsFailed + _calls.FailedCommands);
+        text.Only(MetricTable.ServerReadIndexesFailedTotal, status.Counters.ReadsFailed);
+        text.Only(MetricTable.ServerSlowReadIndexesTotal, status.Counters.ReadsTimedOut);
+        text.Only(MetricTable.ServerHeartbeatSendFailuresTotal, status.Counters.HeartbeatsLate);
+        text.Only(MetricTable.ServerLearnerPromoteSuccesses, Handled("/etcdserverpb.Cluster/MemberPromote"));
         var stall = _node.Stall;
-        text.Family("kvstore_stalled_seconds");
+        text.Family(MetricTable.StalledSeconds);
         foreach (
             var part in Enum.GetValues<StallKind>()
                 .Select(kind => stall?.Kind == kind ? stall.Value : new Stall(kind, TimeSpan.Zero))
         )
-            text.Sample("kvstore_stalled_seconds", $"part=\"{part.Part}\"", part.Duration.TotalSeconds);
-        text.Family("etcd_debugging_server_alarms");
+            text.Sample($"part=\"{part.Part}\"", part.Duration.TotalSeconds);
+        text.Family(MetricTable.ServerAlarms);
         foreach (var alarm in _node.Applied.Alarms)
-            text.Sample(
-                "etcd_debugging_server_alarms",
-                $"alarm_type=\"{AlarmNames.Of(alarm.Kind)}\",server_id=\"{alarm.Member}\"",
-                1
-            );
-        text.Family("etcd_cluster_version");
+            text.Sample($"alarm_type=\"{AlarmNames.Of(alarm.Kind)}\",server_id=\"{alarm.Member}\"", 1);
+        text.Family(MetricTable.ClusterVersion);
         if (status.ClusterVersion is { Length: > 0 } version)
-            text.Sample("etcd_cluster_version", $"cluster_version=\"{MajorAndMinor(version)}\"", 1);
+            text.Sample($"cluster_version=\"{MajorAndMinor(version)}\"", 1);
     }
 
     /// <summary>Turns "3.7.0" into "3.7", because etcd's dashboards join other metrics by this label.</summary>
@@ -132,38 +128,38 @@ public sealed class MemberMetrics
     {
         var counts = _node.Applied.Counts;
         var writes = counts.Writes;
-        text.Only("etcd_mvcc_put_total", writes.Puts);
-        text.Only("etcd_mvcc_delete_total", writes.DeleteRanges);
-        text.Only("etcd_mvcc_txn_total", counts.Txns + _measures.ReadTxns);
-        text.Only("etcd_mvcc_range_total", counts.Reads + _measures.Reads);
-        text.Only("etcd_debugging_mvcc_total_put_size_in_bytes", writes.PutBytes);
+        text.Only(MetricTable.MvccPutTotal, writes.Puts);
+        text.Only(MetricTable.MvccDeleteTotal, writes.DeleteRanges);
+        text.Only(MetricTable.MvccTxnTotal, counts.Txns + _measures.ReadTxns);
+        text.Only(MetricTable.MvccRangeTotal, counts.Reads + _measures.Reads);
+        text.Only(MetricTable.MvccTotalPutSizeInBytes, writes.PutBytes);
         var size = _size.Observe();
-        text.Only("etcd_mvcc_db_total_size_in_bytes", size.TotalBytes);
-        text.Only("etcd_mvcc_db_total_size_in_use_in_bytes", size.InUseBytes);
+        text.Only(MetricTable.MvccDbTotalSizeInBytes, size.TotalBytes);
+        text.Only(MetricTable.MvccDbTotalSizeInUseInBytes, size.InUseBytes);
         _files.WriteTo(text);
         using var view = _node.OpenView();
-        text.Only("etcd_mvcc_db_open_read_transactions", view.OpenViews);
-        text.Only("etcd_debugging_mvcc_current_revision", view.Current.Value);
-        text.Only("etcd_debugging_mvcc_compact_revision", view.Compacted.Value);
-        text.Only("etcd_debugging_mvcc_keys_total", view.Count("\0"u8, "\0"u8, Revision.Zero));
+        text.Only(MetricTable.MvccDbOpenReadTransactions, view.OpenViews);
+        text.Only(MetricTable.MvccCurrentRevision, view.Current.Value);
+        text.Only(MetricTable.MvccCompactRevision, view.Compacted.Value);
+        text.Only(MetricTable.MvccKeysTotal, view.Count("\0"u8, "\0"u8, Revision.Zero));
     }
 
     private void WriteLeases(PrometheusText text)
     {
         var counts = _node.Applied.Counts;
-        text.Only("etcd_debugging_lease_granted_total", counts.LeasesGranted);
-        text.Only("etcd_debugging_lease_revoked_total", counts.LeasesRevoked);
-        text.Only("etcd_debugging_lease_renewed_total", _renewals());
+        text.Only(MetricTable.LeaseGrantedTotal, counts.LeasesGranted);
+        text.Only(MetricTable.LeaseRevokedTotal, counts.LeasesRevoked);
+        text.Only(MetricTable.LeaseRenewedTotal, _renewals());
     }
 
     private void WriteWatch(PrometheusText text)
     {
         var watch = _node.Watch;
-        text.Only("etcd_debugging_mvcc_watch_stream_total", watch.Streams);
-        text.Only("etcd_debugging_mvcc_watcher_total", watch.Watchers);
-        text.Only("etcd_debugging_mvcc_slow_watcher_total", watch.LaggingWatchers);
-        text.Only("etcd_debugging_mvcc_pending_events_total", watch.FramesInFlight);
-        text.Only("etcd_debugging_mvcc_events_total", watch.EventsSent);
+        text.Only(MetricTable.MvccWatchStreamTotal, watch.Streams);
+        text.Only(MetricTable.MvccWatcherTotal, watch.Watchers);
+        text.Only(MetricTable.MvccSlowWatcherTotal, watch.LaggingWatchers);
+        text.Only(MetricTable.MvccPendingEventsTotal, watch.FramesInFlight);
+        text.Only(MetricTable.MvccEventsTotal, watch.EventsSent);
     }
 
     private long Handled(string path) =>

@@ -19,30 +19,28 @@ internal sealed class ServiceMeasures(LoadRefusals refusals)
     /// <summary>Read-only transactions with more than one range or comparison.</summary>
     public long ReadTxns => Interlocked.Read(ref _readTxns);
 
-    public Histogram Hash { get; } = new("etcd_mvcc_hash_duration_seconds", Histogram.Exponential(0.01, 2, 15));
+    public Histogram Hash { get; } = new(MetricTable.MvccHashDurationSeconds, Histogram.Exponential(0.01, 2, 15));
 
     public Histogram HashOfRevision { get; } =
-        new("etcd_mvcc_hash_rev_duration_seconds", Histogram.Exponential(0.01, 2, 15));
+        new(MetricTable.MvccHashRevDurationSeconds, Histogram.Exponential(0.01, 2, 15));
 
     public Histogram Snapshot { get; } =
-        new("etcd_disk_backend_snapshot_duration_seconds", Histogram.Exponential(0.01, 2, 17));
+        new(MetricTable.DiskBackendSnapshotDurationSeconds, Histogram.Exponential(0.01, 2, 17));
 
     /// <summary>Time to send a response with events to a watcher. The next histogram has the time per event.</summary>
-    public Histogram SendEvents { get; } =
-        new("etcd_debugging_server_watch_send_loop_watch_stream_duration_seconds", _sendSeconds);
+    public Histogram SendEvents { get; } = new(MetricTable.ServerWatchSendLoopWatchStreamDurationSeconds, _sendSeconds);
 
     public Histogram SendEachEvent { get; } =
-        new("etcd_debugging_server_watch_send_loop_watch_stream_duration_per_event_seconds", _sendSeconds);
+        new(MetricTable.ServerWatchSendLoopWatchStreamDurationPerEventSeconds, _sendSeconds);
 
     /// <summary>Time to send a response about the watcher itself: created, cancelled or refused.</summary>
     public Histogram SendControl { get; } =
-        new("etcd_debugging_server_watch_send_loop_control_stream_duration_seconds", _sendSeconds);
+        new(MetricTable.ServerWatchSendLoopControlStreamDurationSeconds, _sendSeconds);
 
-    public Histogram SendProgress { get; } =
-        new("etcd_debugging_server_watch_send_loop_progress_duration_seconds", _sendSeconds);
+    public Histogram SendProgress { get; } = new(MetricTable.ServerWatchSendLoopProgressDurationSeconds, _sendSeconds);
 
     private Histogram Defragment { get; } =
-        new("etcd_disk_backend_defrag_duration_seconds", Histogram.Exponential(0.1, 2, 13));
+        new(MetricTable.DiskBackendDefragDurationSeconds, Histogram.Exponential(0.1, 2, 13));
 
     /// <summary>Counts the ranges and comparisons of one request.</summary>
     public void OnRead(int reads)
@@ -70,7 +68,7 @@ internal sealed class ServiceMeasures(LoadRefusals refusals)
     public void WriteTo(PrometheusText text)
     {
         refusals.WriteTo(text);
-        text.Only("etcd_disk_defrag_inflight", Interlocked.Read(ref _defragmenting));
+        text.Only(MetricTable.DiskDefragInflight, Interlocked.Read(ref _defragmenting));
         foreach (
             var histogram in new[]
             {
@@ -85,11 +83,11 @@ internal sealed class ServiceMeasures(LoadRefusals refusals)
             }
         )
             histogram.WriteFamilyTo(text);
-        text.Family("etcd_server_learner_promote_failures");
+        text.Family(MetricTable.ServerLearnerPromoteFailures);
         foreach (
             var (reason, count) in _promotionFailures.ToArray().OrderBy(entry => entry.Key, StringComparer.Ordinal)
         )
-            text.Sample("etcd_server_learner_promote_failures", PrometheusText.Label("Reason", reason), count);
+            text.Sample(PrometheusText.Label("Reason", reason), count);
     }
 }
 
@@ -107,25 +105,17 @@ internal sealed class HealthCounts
 
     public void WriteTo(PrometheusText text)
     {
-        text.Only("etcd_server_health_success", Interlocked.Read(ref _healthy));
-        text.Only("etcd_server_health_failures", Interlocked.Read(ref _unhealthy));
+        text.Only(MetricTable.ServerHealthSuccess, Interlocked.Read(ref _healthy));
+        text.Only(MetricTable.ServerHealthFailures, Interlocked.Read(ref _unhealthy));
         var checks = _checks.ToArray().OrderBy(check => check.Key).ToArray();
-        text.Family("etcd_server_healthcheck");
+        text.Family(MetricTable.ServerHealthcheck);
         foreach (var ((type, name), check) in checks)
-            text.Sample("etcd_server_healthcheck", $"name=\"{name}\",type=\"{type}\"", check.IsHealthy ? 1 : 0);
-        text.Family("etcd_server_healthchecks_total");
+            text.Sample($"name=\"{name}\",type=\"{type}\"", check.IsHealthy ? 1 : 0);
+        text.Family(MetricTable.ServerHealthchecksTotal);
         foreach (var ((type, name), check) in checks)
         {
-            text.Sample(
-                "etcd_server_healthchecks_total",
-                $"name=\"{name}\",status=\"success\",type=\"{type}\"",
-                check.Healthy
-            );
-            text.Sample(
-                "etcd_server_healthchecks_total",
-                $"name=\"{name}\",status=\"error\",type=\"{type}\"",
-                check.Unhealthy
-            );
+            text.Sample($"name=\"{name}\",status=\"success\",type=\"{type}\"", check.Healthy);
+            text.Sample($"name=\"{name}\",status=\"error\",type=\"{type}\"", check.Unhealthy);
         }
     }
 

@@ -23,17 +23,17 @@ internal sealed class StoreFileMetrics(IKvNode node, ApiOptions options)
     public void WriteTo(PrometheusText text)
     {
         var (sizes, backlog) = _read.Last!;
-        text.Only("kvstore_store_files_size_in_bytes", sizes.TotalBytes);
-        text.Only("kvstore_store_dead_bytes", sizes.DeadBytes);
-        text.Only("kvstore_store_damaged", node.Damage is null ? 0 : 1);
-        text.Only("kvstore_store_recent_repairs", options.RecentRepairs());
-        text.Only("kvstore_store_layout", 1, PrometheusText.Label("layout", sizes.IsSplit ? "split" : "unified"));
-        text.Family("kvstore_store_waiting_tables");
-        text.Sample("kvstore_store_waiting_tables", "work=\"flush\"", backlog.TablesToFlush);
-        text.Sample("kvstore_store_waiting_tables", "work=\"merge\"", backlog.TablesToMerge);
-        text.Only("kvstore_store_pending_merge_bytes", backlog.BytesToMerge);
-        text.Only("kvstore_store_write_stall_seconds_total", backlog.WriteDelay.TotalSeconds);
-        text.Only("kvstore_store_write_limit_bytes_per_second", node.Applied.BytesPerSecondMax ?? 0);
+        text.Only(MetricTable.StoreFilesSizeInBytes, sizes.TotalBytes);
+        text.Only(MetricTable.StoreDeadBytes, sizes.DeadBytes);
+        text.Only(MetricTable.StoreDamaged, node.Damage is null ? 0 : 1);
+        text.Only(MetricTable.StoreRecentRepairs, options.RecentRepairs());
+        text.Only(MetricTable.StoreLayout, 1, PrometheusText.Label("layout", sizes.IsSplit ? "split" : "unified"));
+        text.Family(MetricTable.StoreWaitingTables);
+        text.Sample("work=\"flush\"", backlog.TablesToFlush);
+        text.Sample("work=\"merge\"", backlog.TablesToMerge);
+        text.Only(MetricTable.StorePendingMergeBytes, backlog.BytesToMerge);
+        text.Only(MetricTable.StoreWriteStallSecondsTotal, backlog.WriteDelay.TotalSeconds);
+        text.Only(MetricTable.StoreWriteLimitBytesPerSecond, node.Applied.BytesPerSecondMax ?? 0);
     }
 
     private sealed record Reading(StoreSizes Sizes, StoreBacklog Backlog);

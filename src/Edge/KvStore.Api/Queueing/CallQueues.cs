@@ -51,30 +51,23 @@ internal sealed class CallQueues(WriteAdmission writes, ApiOptions options, Call
 
     public void WriteTo(PrometheusText text)
     {
-        const string Calls = "kvstore_queue_calls";
-        const string LongestWait = "kvstore_queue_longest_wait_seconds";
-        const string Busiest = "kvstore_queue_busiest_client_calls";
         var queues = Array.ConvertAll(Waiting(), static queue =>
             (Label: PrometheusText.Label("queue", queue.Name), queue.Clients)
         );
-        text.Family(Calls);
+        text.Family(MetricTable.QueueCalls);
         foreach (var (label, clients) in queues)
-            text.Sample(Calls, label, clients.Sum(static client => client.Calls));
-        text.Family(LongestWait);
+            text.Sample(label, clients.Sum(static client => client.Calls));
+        text.Family(MetricTable.QueueLongestWaitSeconds);
         foreach (var (label, clients) in queues)
-            text.Sample(
-                LongestWait,
-                label,
-                clients.DefaultIfEmpty().Max(static client => client.LongestWait.TotalSeconds)
-            );
-        text.Family(Busiest);
+            text.Sample(label, clients.DefaultIfEmpty().Max(static client => client.LongestWait.TotalSeconds));
+        text.Family(MetricTable.QueueBusiestClientCalls);
         foreach (var (label, clients) in queues.Where(static queue => queue.Clients.Count > 0))
         {
             var busiest = clients.MaxBy(static client => client.Calls);
-            text.Sample(Busiest, $"{PrometheusText.Label("client", busiest.Name.Address)},{label}", busiest.Calls);
+            text.Sample($"{PrometheusText.Label("client", busiest.Name.Address)},{label}", busiest.Calls);
         }
 
-        text.Only("kvstore_write_window_bytes", writes.WindowBytes);
+        text.Only(MetricTable.WriteWindowBytes, writes.WindowBytes);
     }
 
     private (string Name, List<WaitingClient> Clients)[] Waiting() =>

@@ -14,14 +14,14 @@ public sealed class PrefixMetrics(IKvNode node, TopOptions options)
     public void WriteTo(PrometheusText text)
     {
         var rows = options.MetricsDepth == 0 ? [] : Measure();
-        Write("kvstore_prefix_keys", static size => size.Keys);
-        Write("kvstore_prefix_bytes", static size => size.Bytes);
+        Write(MetricTable.PrefixKeys, static size => size.Keys);
+        Write(MetricTable.PrefixBytes, static size => size.Bytes);
 
-        void Write(string family, Func<RangeSize, long> figure)
+        void Write(Metric family, Func<RangeSize, long> figure)
         {
             text.Family(family);
             foreach (var (name, size) in rows.OrderByDescending(row => figure(row.Size)).Take(SeriesMax))
-                text.Sample(family, PrometheusText.Label("prefix", Escaped(name.Span)), figure(size));
+                text.Sample(PrometheusText.Label("prefix", Escaped(name.Span)), figure(size));
         }
     }
 
