@@ -2,7 +2,6 @@ using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Grpc.Testing;
-using KvStore.Node;
 using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Tops;
