@@ -13,6 +13,7 @@ public sealed class SortedTablesTests : IDisposable
     private static readonly RocksStoreOptions _options = new()
     {
         CleaningPause = Timeout.InfiniteTimeSpan,
+        FirstTableBytes = 128 << 10,
         WriteBufferBytes = 1 << 20,
         TableFileBytes = 1 << 20,
     };
@@ -27,13 +28,13 @@ public sealed class SortedTablesTests : IDisposable
     [Theory]
     [InlineData(StoreLayout.Split)]
     [InlineData(StoreLayout.Unified)]
-    public void Records_BecomeTablesOfTheSizeOfAFlush_WhichNeedNoMerge(StoreLayout layout)
+    public void Records_BecomeTablesOfTheLargestSize_WhichNeedNoMerge(StoreLayout layout)
     {
         using var store = RocksOrderedStore.Open(_directory, _options with { Layout = layout });
 
         Fill(store, from: 0, count: 1000);
 
-        RocksOrderedStore.TableFilesIn(_directory).Count.Should().BeInRange(10, 14);
+        RocksOrderedStore.TableFilesIn(_directory).Count.Should().Be(10);
         Directory.GetFiles(_directory, "*.tmp").Should().BeEmpty();
         store.Backlog.Should().Be(default(StoreBacklog));
         File.ReadAllText(Path.Join(_directory, "LOG")).Should().NotContain("flush_started");

@@ -16,7 +16,7 @@ public static class StoreRecords
     {
         var batch = new StoreBatch();
         var copied = 0L;
-        using (var scan = store.Scan([], []))
+        using (var scan = store.ScanToEnd([], []))
         {
             while (scan.MoveNext())
             {

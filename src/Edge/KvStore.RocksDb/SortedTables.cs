@@ -4,8 +4,11 @@ namespace KvStore.RocksDb;
 
 /// <summary>
 /// Implements <see cref="IOrderedStore.WriteSorted"/>. The records go straight into table files, which spares a copy
-/// into a memory table and its flush. A file is as large as that flush would make it. The writing thread only.
+/// into a memory table and its flush. The writing thread only.
 /// </summary>
+/// <remarks>
+/// A file has as many records as the largest memory table, even in a small store, because each file costs several syncs.
+/// </remarks>
 internal sealed class SortedTables(DatabaseHandle database, string directory, RocksStoreOptions options) : IDisposable
 {
     /// <summary>RocksDB ignores a file of this name, and it goes with the store's directory.</summary>
@@ -59,10 +62,9 @@ internal sealed class SortedTables(DatabaseHandle database, string directory, Ro
     {
         // After a crash, the path may still be a link to one of the database's tables, which must not be overwritten.
         StoreDirectory.DeleteFile(_path);
-        var isValues = family == database.Values;
         _family = family;
-        _bytesLeft = isValues ? sizes.ValuesBufferBytes : sizes.TablesBufferBytes;
+        _bytesLeft = options.WriteBufferBytes;
         using var native = new OpenOptions(options, sizes, fileCount: 0);
-        return TableWriterHandle.Create(_path, isValues ? native.OfValues : native.OfTables);
+        return TableWriterHandle.Create(_path, family == database.Values ? native.OfValues : native.OfTables);
     }
 }

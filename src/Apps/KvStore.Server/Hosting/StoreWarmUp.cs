@@ -114,7 +114,7 @@ internal sealed class StoreWarmUp(MemoryBudget budget, ILogger logger)
             var bytes = BytesToLoad(fileBytes, unusedBudgetBytes, PageCache.AvailableBytes(), isFirst);
             if (bytes == 0)
                 return;
-            Load(files, bytes, stop);
+            Load(files, bytesLeftOut: fileBytes - bytes, stop);
             logger.Info(
                 "loaded the store into the page cache",
                 ("loaded-bytes", bytes),
@@ -133,13 +133,16 @@ internal sealed class StoreWarmUp(MemoryBudget budget, ILogger logger)
         }
     }
 
-    /// <summary>Begins with the newest files, which have the fewest replaced values.</summary>
-    private static void Load(List<FileInfo> files, long bytesLeft, CancellationToken stop)
+    /// <summary>
+    /// Leaves out the oldest files, which have the most replaced values. The others are loaded from old to new. A backup
+    /// or a snapshot reads in about that order, so it finds the files cached, and does not compete for the disk.
+    /// </summary>
+    private static void Load(List<FileInfo> files, long bytesLeftOut, CancellationToken stop)
     {
-        foreach (var file in files.OrderByDescending(static file => file.LastWriteTimeUtc))
+        foreach (var file in files.OrderBy(static file => file.LastWriteTimeUtc))
         {
-            var bytes = Math.Min(file.Length, bytesLeft);
-            bytesLeft -= bytes;
+            var bytes = Math.Max(file.Length - bytesLeftOut, 0);
+            bytesLeftOut -= file.Length - bytes;
             try
             {
                 PageCache.Load(file.FullName, bytes, stop);

@@ -53,7 +53,7 @@ internal sealed class OutgoingSnapshot : IDisposable
         _records = LentBytes.WriterFor(options.SnapshotChunkBytes);
         _pace = new SnapshotPace(options);
         Snapshot = SnapshotContents.ReadMetadata(store);
-        _scan = store.Scan([], []);
+        _scan = store.ScanToEnd([], []);
     }
 
     public ulong Id { get; }
