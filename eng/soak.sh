@@ -16,7 +16,7 @@ stories        simulate --stories 4 $1
 proc-archive   simulate --procedures --archive --seeds $1..$(($1 + 1999))
 raft           Raft     ClusterFuzzTests KVSTORE_RAFT_SEEDS=$1:1000
 leases         Node     LeaseTests KVSTORE_LEASES=1000000
-etcd-logs      Node     EtcdLogTests KVSTORE_ETCD_LOGS=100000
+etcd-logs      EtcdFormat EtcdLogTests KVSTORE_ETCD_LOGS=100000
 decoder        Decoding HostileValueTests KVSTORE_DECODER_SEEDS=50000
 kills          Server   KillLoopTests,BusyDefragmentationTests KVSTORE_KILLS=20
 replacements   Server   ReplaceKillTests KVSTORE_REPLACEMENTS=20

@@ -104,6 +104,7 @@ internal sealed class MutationRun(string project, MutationOptions options)
                 own,
                 new("KvStore.Simulation", ["--seeds", "1..200"], _assembly, sound),
                 new("KvStore.Node.Tests", _firstTier, _assembly, sound),
+                new("KvStore.EtcdFormat.Tests", _firstTier, _assembly, sound),
             ];
     }
 

@@ -13,7 +13,7 @@ namespace KvStore.Node;
 /// The log contains it as a <see cref="MembershipCommand"/>, which the state machine applies. Raft gets a
 /// <see cref="MembershipChange"/>, which only changes the voters and learners.
 /// </summary>
-internal static class MembershipCodec
+public static class MembershipCodec
 {
     /// <summary>
     /// Builds the log command for a change. It carries the limit on learners, so that all members check the same limit.

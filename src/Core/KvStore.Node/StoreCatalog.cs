@@ -17,7 +17,7 @@ namespace KvStore.Node;
 /// of the preceding lines. A new file is written, synced and renamed to replace the old one. While the member runs, the
 /// Background lane owns the catalog.
 /// </remarks>
-internal sealed class StoreCatalog
+public sealed class StoreCatalog
 {
     private const string FileName = "stores";
     private const string StoreName = "db-";

@@ -1,3 +1,4 @@
+using KvStore.EtcdFormat;
 using KvStore.Grpc.Server;
 using KvStore.Node;
 using KvStore.Primitives;

@@ -1,6 +1,6 @@
 using Google.Protobuf;
+using KvStore.EtcdFormat;
 using KvStore.Mvcc;
-using KvStore.Node;
 using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol.Mvcc;

@@ -2,7 +2,7 @@ using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using KvStore.Client;
 using KvStore.Ctl;
-using KvStore.Node;
+using KvStore.EtcdFormat;
 using KvStore.Primitives;
 using KvStore.Testing;
 

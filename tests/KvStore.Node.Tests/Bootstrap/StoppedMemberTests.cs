@@ -1,4 +1,5 @@
 using System.Text;
+using KvStore.EtcdFormat;
 using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Simulation;

@@ -1,3 +1,4 @@
+using KvStore.EtcdFormat;
 using KvStore.Node;
 using KvStore.Platform;
 using KvStore.Primitives;

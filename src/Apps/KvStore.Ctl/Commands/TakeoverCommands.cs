@@ -1,4 +1,5 @@
 using KvStore.Client;
+using KvStore.EtcdFormat;
 using KvStore.Grpc;
 using KvStore.Node;
 using KvStore.Platform;

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using KvStore.EtcdFormat;
 using KvStore.Node;
 using KvStore.Platform;
 using KvStore.Platform.Linux;

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using KvStore.Archive;
+using KvStore.EtcdFormat;
 using KvStore.Node;
 using KvStore.Platform;
 using KvStore.Platform.Linux;

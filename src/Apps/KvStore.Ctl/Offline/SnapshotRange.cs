@@ -1,5 +1,5 @@
 using Google.Protobuf;
-using KvStore.Node;
+using KvStore.EtcdFormat;
 using KvStore.Primitives;
 using KvStore.Protocol;
 using KvStore.Protocol.Etcd;

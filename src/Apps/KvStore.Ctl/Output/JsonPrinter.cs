@@ -2,7 +2,7 @@ using System.Globalization;
 using System.Text;
 using Google.Protobuf;
 using Google.Protobuf.Collections;
-using KvStore.Node;
+using KvStore.EtcdFormat;
 using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Mvcc;
 

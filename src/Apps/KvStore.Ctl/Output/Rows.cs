@@ -1,5 +1,5 @@
 using System.Globalization;
-using KvStore.Node;
+using KvStore.EtcdFormat;
 using KvStore.Protocol.Archives;
 using KvStore.Protocol.Etcd;
 

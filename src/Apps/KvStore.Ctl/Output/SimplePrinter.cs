@@ -1,6 +1,6 @@
 using System.Text;
 using Google.Protobuf;
-using KvStore.Node;
+using KvStore.EtcdFormat;
 using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Mvcc;
 using KvStore.Protocol.PrefixLimits;

@@ -1,5 +1,5 @@
 using Google.Protobuf;
-using KvStore.Node;
+using KvStore.EtcdFormat;
 using KvStore.Protocol.Etcd;
 using KvStore.Protocol.PrefixLimits;
 

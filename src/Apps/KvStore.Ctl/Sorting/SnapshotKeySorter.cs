@@ -1,4 +1,4 @@
-using KvStore.Node;
+using KvStore.EtcdFormat;
 using KvStore.Primitives;
 
 namespace KvStore.Ctl;

@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using KvStore.EtcdFormat;
 using KvStore.Node;
 using KvStore.Platform.Linux;
 

@@ -1,5 +1,5 @@
+using KvStore.EtcdFormat;
 using KvStore.Grpc;
-using KvStore.Node;
 using KvStore.Platform;
 using static KvStore.Server.ServerOptions;
 

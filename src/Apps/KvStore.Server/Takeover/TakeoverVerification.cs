@@ -1,3 +1,4 @@
+using KvStore.EtcdFormat;
 using KvStore.Node;
 
 namespace KvStore.Server;

@@ -117,12 +117,12 @@ public sealed record BootstrapPlan
 /// Writes the start of a new cluster's log: one committed entry for each founding member, identical on all of them. So
 /// a member that joins later learns the founders from the log, as it does all other members.
 /// </summary>
-internal static class FoundingLog
+public static class FoundingLog
 {
     /// <summary>The term before any election. Every elected leader has a higher one.</summary>
     public static readonly Term Term = new(1);
 
-    public static WalRecovery Write(WriteAheadLog log, WalRecovery blank, IReadOnlyCollection<Member> founders)
+    internal static WalRecovery Write(WriteAheadLog log, WalRecovery blank, IReadOnlyCollection<Member> founders)
     {
         var entries = new List<LogEntry>(founders.Count);
         foreach (var founder in founders)

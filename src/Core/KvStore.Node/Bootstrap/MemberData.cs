@@ -13,6 +13,12 @@ namespace KvStore.Node;
 public static class MemberData
 {
     /// <summary>
+    /// The suffix that the log's directory has during a restore, until the log records the snapshot's index. Without
+    /// the suffix, the unfinished log would look like that of a new member without data.
+    /// </summary>
+    public const string UnfinishedLog = ".part";
+
+    /// <summary>
     /// True if the member has run here before. It then continues with its log and needs no bootstrap information.
     /// May open the store to read its last entry. Writes nothing, and the directories need not exist.
     /// </summary>
@@ -43,11 +49,11 @@ public static class MemberData
     {
         if (WriteAheadLog.Exists(files, options.WalDirectory))
             return true;
-        if (files.Exists(options.WalDirectory + SnapshotRestore.Unfinished))
+        if (files.Exists(options.WalDirectory + UnfinishedLog))
         {
             throw new StorageException(
                 StorageFailure.NotFound,
-                $"{options.WalDirectory}{SnapshotRestore.Unfinished}: restoring a snapshot was interrupted; move the data directory away and run the restore again"
+                $"{options.WalDirectory}{UnfinishedLog}: restoring a snapshot was interrupted; move the data directory away and run the restore again"
             );
         }
 

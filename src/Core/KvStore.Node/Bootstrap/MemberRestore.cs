@@ -46,7 +46,7 @@ internal sealed record MemberRestore
         Func<OpenStore, Applier> makeApplier
     )
     {
-        MakeDirectories(platform.Files, options);
+        MemberDirectories.Make(platform.Files, options);
         var isNew = !MemberData.HasLog(platform.Files, platform.Stores, options);
         // Read the log in parallel to the store, which takes longer.
         var awaitLog = BeginLog(platform, options, plan, isNew);
@@ -117,51 +117,6 @@ internal sealed record MemberRestore
             throw;
         }
     }
-
-    internal static void MakeDirectories(IFileSystem files, NodeOptions options)
-    {
-        files.CreateDirectory(options.MemberDirectory);
-        files.CreateDirectory(options.WalDirectory);
-        files.CreateDirectory(options.StoreDirectory);
-        files.SyncDirectory(options.MemberDirectory);
-        files.SyncDirectory(options.DataDirectory);
-        // Sync the parent directories only if the store's catalog file is missing. That file is written after this
-        // sync, so its existence proves that they were synced.
-        if (!files.Exists(StoreCatalog.FileOf(options.StoreDirectory)))
-            SyncNamesAbove(files, options.DataDirectory, options.WalDirectory);
-    }
-
-    /// <summary>
-    /// Syncs all ancestors of the directories, so that their directory entries are as durable as the data in them (D5).
-    /// The directories may have been created by this start of the member, or by an earlier start that failed.
-    /// </summary>
-    private static void SyncNamesAbove(IFileSystem files, params ReadOnlySpan<string> directories)
-    {
-        var synced = new HashSet<string>();
-        foreach (var directory in directories)
-        {
-            for (var above = Above(directory); synced.Add(above); above = Above(above))
-            {
-                try
-                {
-                    files.SyncDirectory(above);
-                }
-                catch (StorageException refused)
-                    when (refused.Failure is StorageFailure.PermissionDenied or StorageFailure.NotSupported)
-                {
-                    // Skip a directory of another user or of the system: this member created nothing in it.
-                }
-            }
-        }
-    }
-
-    private static string Above(string path) =>
-        path.LastIndexOf('/') switch
-        {
-            < 0 => ".",
-            0 => "/",
-            var slash => path[..slash],
-        };
 
     /// <summary>
     /// Locks the log at once, which keeps other processes away from all of the member's data (D12), and starts reading

@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.Security.Cryptography;
+using KvStore.EtcdFormat;
 using KvStore.Grpc;
-using KvStore.Node;
 
 namespace KvStore.Api;
 

@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using Grpc.Core;
+using KvStore.EtcdFormat;
 using KvStore.Grpc;
 using KvStore.Grpc.Server;
 using KvStore.Node;

@@ -1,3 +1,4 @@
+using KvStore.EtcdFormat;
 using KvStore.Mvcc;
 using KvStore.Node;
 using KvStore.Platform;

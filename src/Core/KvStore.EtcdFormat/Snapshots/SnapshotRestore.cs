@@ -1,0 +1,135 @@
+using KvStore.Mvcc;
+using KvStore.Node;
+using KvStore.Platform;
+using KvStore.Primitives;
+using KvStore.StateMachine;
+using KvStore.Wal;
+
+namespace KvStore.EtcdFormat;
+
+/// <summary>
+/// Creates the data directory of a founding member from a snapshot. All founding members are restored from the same
+/// file. So all of them start at the same entry with the same data, and the first election needs nothing else.
+/// </summary>
+/// <remarks>
+/// The log is created first, and starts after entries that no store contains yet. So a member refuses to start on the
+/// directory until the store is complete and in the catalog, which is a single step (C10).
+/// </remarks>
+public static class SnapshotRestore
+{
+    /// <summary>
+    /// Restores a snapshot into an existing, empty data directory, for the new cluster that <paramref name="founding"/>
+    /// describes (C4, C11). Returns the restored revision, raised by <paramref name="bump"/> (see
+    /// <see cref="SnapshotImport"/>).
+    /// </summary>
+    public static Revision Run(
+        IFileSystem files,
+        IOrderedStoreProvider stores,
+        ITraceSink trace,
+        SnapshotSource source,
+        BootstrapPlan founding,
+        NodeOptions options,
+        long bump
+    ) => Run(files, stores, trace, store => Fill(store, source, bump), founding, options);
+
+    /// <summary>Writes a snapshot to an empty store, and returns its revision.</summary>
+    public static Revision Fill(IOrderedStore store, SnapshotSource source, long bump) =>
+        SnapshotImport.Run(source, store, bump);
+
+    /// <summary>
+    /// Reads a snapshot as a restore does, but writes nothing. Returns the revision that a restore would have.
+    /// </summary>
+    public static Revision Verify(SnapshotSource source, long bump) =>
+        SnapshotImport.Run(source, static _ => { }, bump);
+
+    /// <summary>
+    /// Creates the data directory from another source than a snapshot file. <paramref name="fill"/> writes the data to
+    /// an empty store, and returns its revision.
+    /// </summary>
+    public static Revision Run(
+        IFileSystem files,
+        IOrderedStoreProvider stores,
+        ITraceSink trace,
+        Func<IOrderedStore, Revision> fill,
+        BootstrapPlan founding,
+        NodeOptions options
+    )
+    {
+        Check.That(founding.IsFounder, "a snapshot is restored only to start a new cluster");
+        // As in etcd, the log starts with one entry for each founding member.
+        var index = new LogIndex((ulong)founding.Members.Count);
+        MemberDirectories.Make(files, options);
+        MakeLog(files, trace, founding, options, index);
+        var catalog = StoreCatalog.Open(files, stores, options.StoreDirectory);
+        var path = catalog.Begin();
+        Revision revision;
+        using (var store = stores.Open(path))
+        {
+            revision = fill(store);
+            FoundCluster(store, founding, index);
+        }
+
+        // Disable --force-new-cluster: if it were still set from an earlier disaster, it would split the restored
+        // cluster.
+        if (founding.Members.Count > 1)
+            new ForceMarker(files, options).Spend();
+        catalog.Adopt(path);
+        return revision;
+    }
+
+    /// <summary>
+    /// Removes everything that a failed restore created. Call this only if the directories were empty before.
+    /// </summary>
+    public static void RemoveUnfinished(IFileSystem files, NodeOptions options)
+    {
+        files.DeleteDirectory(options.MemberDirectory);
+        files.DeleteDirectory(options.WalDirectory);
+        files.DeleteDirectory(options.WalDirectory + MemberData.UnfinishedLog);
+    }
+
+    private static void FoundCluster(IOrderedStore store, BootstrapPlan founding, LogIndex index)
+    {
+        var batch = new StoreBatch();
+        var members = new List<Member>(founding.Members.Count);
+        foreach (var founder in founding.Members)
+            members.Add(
+                new Member
+                {
+                    Id = founder.Id,
+                    Name = founder.Name,
+                    PeerUrls = founder.PeerUrls,
+                    IsLearner = founding.ReadReplicas.Contains(founder.Id),
+                    IsReadReplica = founding.ReadReplicas.Contains(founder.Id),
+                }
+            );
+        MemberTable.Found(batch, founding.Cluster, members, founding.Removed);
+        MetaRecords.PutConsistent(batch, index, FoundingLog.Term);
+        store.Write(batch);
+        store.Flush();
+    }
+
+    private static void MakeLog(
+        IFileSystem files,
+        ITraceSink trace,
+        BootstrapPlan founding,
+        NodeOptions options,
+        LogIndex index
+    )
+    {
+        var identity = new WalIdentity(founding.Cluster, founding.Self);
+        var unfinished = options.WalDirectory + MemberData.UnfinishedLog;
+        using (var log = WriteAheadLog.Open(files, unfinished, options.Wal with { Identity = identity }, trace, out _))
+        {
+            log.MarkSnapshot(index, FoundingLog.Term);
+            var term = Term.Max(FoundingLog.Term, founding.TermMin);
+            log.Append(new HardState(term, MemberId.None, index), []);
+            log.Sync();
+        }
+
+        // Between the deletion and the rename there is no log directory. After a crash at that point, the ".part"
+        // directory keeps the member from founding a new cluster (see MemberData).
+        files.DeleteDirectory(options.WalDirectory);
+        files.Rename(unfinished, options.WalDirectory);
+        files.SyncDirectory(options.WalDirectory[..options.WalDirectory.LastIndexOf('/')]);
+    }
+}
