@@ -11,13 +11,6 @@ internal sealed class OpenOptions : IDisposable
     /// </summary>
     public const string SplitComparator = "rocksdb.ReverseBytewiseComparator";
 
-    /// <summary>
-    /// Each mebibyte of a table is awaited, so that a sync of the log does not wait behind the whole table (ADR 0079).
-    /// RocksDB looks for a due piece only when it empties its buffer, which holds up to a mebibyte
-    /// (writable_file_writer.cc). So this threshold must be lower than that, or a piece would have two buffers.
-    /// </summary>
-    public const int PacedBytes = 512 << 10;
-
     // Every RocksDB since 6.6 can read this format, and a filter look-up needs one cache line.
     private const int TableFormatVersion = 5;
     private const int BinarySearchAndHash = 1; // rocksdb_block_based_table_data_block_index_type_binary_search_and_hash
@@ -36,6 +29,13 @@ internal sealed class OpenOptions : IDisposable
     /// each merge of table files leaves more stale index blocks in the cache.
     /// </summary>
     private const string Uncaching = "uncache_aggressiveness=10000";
+
+    /// <summary>
+    /// Awaits each mebibyte of a table, so that a sync of the log does not wait behind the whole table (ADR 0079).
+    /// RocksDB looks for a due piece only when it empties its buffer, which holds up to a mebibyte
+    /// (writable_file_writer.cc). So the threshold must be lower than that, or a piece would have two buffers.
+    /// </summary>
+    private const string Pacing = "strict_bytes_per_sync=true;bytes_per_sync=524288";
 
     /// <summary>
     /// Each flush adds about 400 bytes to the manifest, which every start and backup replays. At this size, RocksDB
@@ -126,8 +126,7 @@ internal sealed class OpenOptions : IDisposable
         var threads = $"max_background_flushes={from.WriteBuffersMax - 1};max_background_compactions={from.MergesMax}";
         // Without these checks, RocksDB opens a store whose table files it cannot load. Reads still verify checksums.
         var checks = from.AllowsMissingFiles ? "paranoid_checks=false;" : "";
-        var pacing = $"strict_bytes_per_sync=true;bytes_per_sync={PacedBytes}";
-        return CopyWith(options, $"{checks}{InsertHints};{Uncaching};{pacing};{ManifestLimit};{threads};{settings}");
+        return CopyWith(options, $"{checks}{InsertHints};{Uncaching};{Pacing};{ManifestLimit};{threads};{settings}");
     }
 
     private static unsafe OptionsHandle CopyWith(OptionsHandle defaults, string settings)

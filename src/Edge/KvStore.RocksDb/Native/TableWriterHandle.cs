@@ -40,16 +40,22 @@ internal sealed class TableWriterHandle : RocksHandle
     protected override void Destroy(nint pointer) => RocksDbNative.rocksdb_sstfilewriter_destroy(pointer);
 }
 
-/// <summary>rocksdb_envoptions_t that pace a file as <see cref="OpenOptions"/> pace flushes. Writers copy them.</summary>
+/// <summary>rocksdb_envoptions_t. A writer copies them.</summary>
 internal sealed class FileOptionsHandle : RocksHandle
 {
+    /// <summary>
+    /// The writer awaits the disk after this many bytes, so that a sync of the log does not wait behind a whole table
+    /// (ADR 0079). With the smaller pieces of a flush, a cloud volume would be idle for a quarter of the time.
+    /// </summary>
+    private const int PacedBytes = 4 << 20;
+
     public FileOptionsHandle()
     {
         Own(RocksDbNative.rocksdb_envoptions_create());
         // An older library cannot wait for each piece, but its writer also starts the disk after each mebibyte.
         if (!RocksLibrary.Has(nameof(RocksDbNative.rocksdb_envoptions_set_strict_bytes_per_sync)))
             return;
-        RocksDbNative.rocksdb_envoptions_set_bytes_per_sync(this, OpenOptions.PacedBytes);
+        RocksDbNative.rocksdb_envoptions_set_bytes_per_sync(this, PacedBytes);
         RocksDbNative.rocksdb_envoptions_set_strict_bytes_per_sync(this, 1);
     }
 
