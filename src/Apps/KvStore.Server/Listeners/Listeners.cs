@@ -51,9 +51,13 @@ internal static class Listeners
             .ConfigureKestrel(kestrel =>
             {
                 GrpcKestrel.Configure(kestrel, limits);
+                if (options.IsForPeers)
+                    kestrel.ConfigureEndpointDefaults(PeerSocketBlocks.KeepFromStreams);
                 foreach (var shared in ByAddress(options.Urls))
                     Bind(kestrel, bound.BoundTo(shared[0]), shared, options.Flag, limits, options.Tls);
             });
+        if (options.IsForPeers)
+            builder.Services.AddSingleton<IMemoryPoolFactory<byte>, PeerSocketBlocks>();
         // Handle a peer's message on the thread that has read it. Posting it to a lane costs less than switching
         // threads, and a heartbeat must not wait in the thread pool. For clients, the switch pays off: the answers of
         // many calls share one write.
