@@ -14,7 +14,7 @@ public sealed class ByteWriter : IBufferWriter<byte>
     /// Arrays of at least this size come from <c>LargeArrays.Pool</c>, because getting new memory pages from the system
     /// costs as much as filling them.
     /// </summary>
-    internal const int PooledBytesMin = 128 << 10;
+    private const int PooledBytesMin = 128 << 10;
 
     /// <summary><see cref="Clear(int)"/> releases an array above this size if it was nearly empty.</summary>
     private const int UnusedBytesMax = 2 << 20;

@@ -1,18 +1,20 @@
-using System.ComponentModel;
 using System.Runtime.InteropServices;
+using KvStore.Primitives;
 
-namespace KvStore.Primitives;
+namespace KvStore.Platform;
 
 /// <summary>
 /// Large bytes that pass from one owner to the next, in arrays of <see cref="LargeArrays.Pool"/>. A new large array for
 /// each would soon cause a full collection. Bytes that nobody returns are simply collected. Any thread.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public static class LentBytes
 {
+    /// <summary>Smaller arrays are cheap to collect. <see cref="ByteWriter"/> uses the pool from the same size on.</summary>
+    private const int PooledBytesMin = 128 << 10;
+
     public static ReadOnlyMemory<byte> CopyOf(ReadOnlySpan<byte> bytes)
     {
-        if (bytes.Length < ByteWriter.PooledBytesMin)
+        if (bytes.Length < PooledBytesMin)
             return LargeArrays.CopyOf(bytes);
         var array = LargeArrays.Pool.Rent(bytes.Length);
         bytes.CopyTo(array);
@@ -30,7 +32,7 @@ public static class LentBytes
     /// <summary>Gives up the whole array of which these bytes are a part. Only its last owner calls this, once.</summary>
     public static void Return(ReadOnlyMemory<byte> bytes)
     {
-        if (MemoryMarshal.TryGetArray(bytes, out var part) && part.Array is { Length: >= ByteWriter.PooledBytesMin })
+        if (MemoryMarshal.TryGetArray(bytes, out var part) && part.Array is { Length: >= PooledBytesMin })
             LargeArrays.Pool.Return(part.Array);
     }
 }
