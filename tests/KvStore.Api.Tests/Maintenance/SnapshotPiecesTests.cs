@@ -40,10 +40,11 @@ public sealed class SnapshotPiecesTests
         var stepsLeft = int.MaxValue;
         void BeforeScanStep()
         {
-            if (--stepsLeft != 0)
-                return;
-            isBlocked.SetResult();
-            mayRead.Wait();
+            if (--stepsLeft == 0)
+            {
+                isBlocked.SetResult();
+                mayRead.Wait();
+            }
         }
 
         using var store = StoreOf(pairs: 400, new SimulatedStoreOptions { BeforeScanStep = BeforeScanStep });

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Raft;
 
@@ -276,7 +277,7 @@ internal enum PeerFrameKind : byte
     Removed = 3,
 
     /// <summary>
-    /// The leader tells a member how far it has caught up. Needs <see cref="Platform.PeerFeatures.CatchUpReports"/>.
+    /// The leader tells a member how far it has caught up. Needs <see cref="PeerFeatures.CatchUpReports"/>.
     /// </summary>
     CatchUp = 4,
 }
