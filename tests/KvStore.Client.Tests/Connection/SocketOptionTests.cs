@@ -5,6 +5,16 @@ namespace KvStore.Client.Tests;
 
 public sealed class SocketOptionTests
 {
+    /// <summary>The other end may drop a connection while a member is still accepting it.</summary>
+    [Fact]
+    public void KeepAliveOptions_OfAClosedSocket_AreSkipped()
+    {
+        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        socket.Dispose();
+        var second = TimeSpan.FromSeconds(1);
+        Invoking(() => SilentConnections.GiveUp(socket, second, second)).Should().NotThrow();
+    }
+
     /// <summary>A Unix socket refuses TCP options, so it stands in for an operating system that lacks them.</summary>
     [Fact]
     public void KeepAliveOptions_ThatTheSystemRefuses_AreSkipped()
