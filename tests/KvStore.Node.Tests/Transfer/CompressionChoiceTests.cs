@@ -5,9 +5,12 @@ namespace KvStore.Node.Tests;
 /// <summary>The rates are those of the records before compression, in megabytes a second.</summary>
 public sealed class CompressionChoiceTests
 {
-    private const int ChunkBytes = 500_000;
+    private const int ChunkBytesMax = 500_000;
 
-    private readonly CompressionChoice _choice = new();
+    /// <summary>On a slower link, the pace keeps a chunk at about this time.</summary>
+    private const double ChunkSecondsMax = 0.006;
+
+    private readonly CompressionChoice _choice = new(windowChunks: 8);
     private readonly Prng _noise = new(1);
     private Instant _now;
 
@@ -42,12 +45,13 @@ public sealed class CompressionChoiceTests
         while (total.TotalSeconds < seconds)
         {
             var bytesPerSecond = 1e6 * (_choice.Compresses ? compressedRate : plainRate);
+            var chunkBytes = (int)Math.Min(ChunkBytesMax, bytesPerSecond * ChunkSecondsMax);
             var jitter = _noise.Between(50, 150) / 100.0;
-            var gap = TimeSpan.FromSeconds(ChunkBytes / bytesPerSecond * jitter);
+            var gap = TimeSpan.FromSeconds(chunkBytes / bytesPerSecond * jitter);
             total += gap;
             compressing += _choice.Compresses ? gap : TimeSpan.Zero;
             _now += gap;
-            _choice.OnAcknowledged(ChunkBytes, isPaced, _now);
+            _choice.OnAcknowledged(chunkBytes, isPaced, _now);
         }
 
         return compressing / total;

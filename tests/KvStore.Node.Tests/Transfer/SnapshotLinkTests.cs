@@ -43,6 +43,26 @@ public sealed class SnapshotLinkTests
         scene.Link.SnapshotBytes.Should().BeLessThan(2_000_000);
     }
 
+    /// <summary>A whole window of chunks is on its way when a trial begins, and says nothing about that trial.</summary>
+    [Theory]
+    [InlineData(100)]
+    [InlineData(250)]
+    public void Snapshot_OnALongSlowLink_StaysCompressed(int delayMillis)
+    {
+        const int StoreBytes = 60_000_000;
+        var scene = new LateMember(LateMember.ShortLog);
+        scene.Write(20, () => "v");
+        scene.Write(StoreBytes / 100_000, () => string.Concat(Enumerable.Repeat(scene.Noise(10_000), 10)));
+        scene.Link.SlowOnlyTo = scene.Late.Id;
+        scene.Link.BytesPerSecond = 3_000_000;
+        scene.Link.Delay = TimeSpan.FromMilliseconds(delayMillis);
+
+        scene.Late.Start();
+        scene.UntilCaughtUp();
+
+        scene.Link.SnapshotBytes.Should().BeLessThan(StoreBytes / 4);
+    }
+
     [Fact]
     public void Snapshot_ForAnOlderRelease_HasOnlyTheFormerParts()
     {

@@ -12,6 +12,9 @@ internal sealed class Uplink(TestMember member, IPeerNetwork network) : IPeerNet
 
     public double BytesPerSecond { get; set; } = double.PositiveInfinity;
 
+    /// <summary>The time that a frame travels after it has left the queue.</summary>
+    public TimeSpan Delay { get; set; }
+
     /// <summary>If set, only the frames to this member are delayed.</summary>
     public MemberId? SlowOnlyTo { get; set; }
 
@@ -31,7 +34,7 @@ internal sealed class Uplink(TestMember member, IPeerNetwork network) : IPeerNet
             return network.TrySend(to, channel, frame);
         var now = member.Process.World.Now;
         _freeAt = (_freeAt > now ? _freeAt : now) + TimeSpan.FromSeconds(frame.Length / BytesPerSecond);
-        member.Process.After(_freeAt - now, () => network.TrySend(to, channel, frame));
+        member.Process.After(_freeAt - now + Delay, () => network.TrySend(to, channel, frame));
         return true;
     }
 

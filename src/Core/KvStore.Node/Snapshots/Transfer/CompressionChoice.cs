@@ -9,8 +9,9 @@ namespace KvStore.Node;
 /// <remarks>
 /// The rate of acknowledged records is measured in periods. Now and then, one period is a trial of the other way.
 /// Trials get rarer while they lose. After a win the next one comes at once, because the win may have been noise.
+/// A period has whole windows, because on a long link the acknowledgements of a window come together.
 /// </remarks>
-internal sealed class CompressionChoice
+internal sealed class CompressionChoice(int windowChunks)
 {
     /// <summary>Compression takes processor time from clients, so it must be this many times as fast.</summary>
     private const double GainMin = 1.15;
@@ -21,7 +22,9 @@ internal sealed class CompressionChoice
     /// <summary>On a fast link, many windows of chunks pass in this time, and some syncs of the receiver.</summary>
     private static readonly TimeSpan _period = TimeSpan.FromMilliseconds(200);
 
-    private Instant? _periodStart;
+    /// <summary>Negative while chunks are acknowledged that were made before the way changed.</summary>
+    private int _periodChunks = -windowChunks;
+    private Instant _periodStart;
     private long _periodBytes;
     private double _rateBeforeTrial;
     private bool _isTrial;
@@ -36,14 +39,27 @@ internal sealed class CompressionChoice
     /// <param name="now">The time of the acknowledgement.</param>
     public void OnAcknowledged(int plainBytes, bool isPaced, Instant now)
     {
-        _periodStart ??= now;
+        _periodChunks++;
+        if (_periodChunks <= 0)
+        {
+            _periodStart = now;
+            return;
+        }
+
         _periodBytes += plainBytes;
-        var elapsed = now - _periodStart.Value;
-        if (elapsed < _period)
+        var elapsed = now - _periodStart;
+        if (elapsed < _period || _periodChunks % windowChunks != 0)
             return;
         var rate = _periodBytes / elapsed.TotalSeconds;
+        var wasCompressing = Compresses;
+        EndPeriod(rate, isPaced);
+        _periodChunks = Compresses == wasCompressing ? 0 : -windowChunks;
         _periodStart = now;
         _periodBytes = 0;
+    }
+
+    private void EndPeriod(double rate, bool isPaced)
+    {
         if (_isTrial)
         {
             EndTrial(rate);

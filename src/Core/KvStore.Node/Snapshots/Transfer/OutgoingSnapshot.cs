@@ -18,11 +18,14 @@ internal sealed class OutgoingSnapshot : IDisposable
     private readonly Queue<(SnapshotPart.Chunk Chunk, Instant MadeAt)> _window = new();
     private readonly ByteWriter _records;
     private readonly ChunkCompression _compression = new();
-    private readonly CompressionChoice _choice = new();
+    private readonly CompressionChoice _choice;
     private readonly SnapshotPace _pace;
 
     /// <summary>The last chunk's length on the link, divided by that of its records.</summary>
     private double _shareSent = 1;
+
+    /// <summary>The choice with which the last chunk was made.</summary>
+    private bool _wasCompressing = true;
     private int _recordsTaken;
     private ulong _acknowledged;
     private ulong _sent;
@@ -51,6 +54,7 @@ internal sealed class OutgoingSnapshot : IDisposable
         _options = options;
         _sender = sender;
         _records = LentBytes.WriterFor(options.SnapshotChunkBytes);
+        _choice = new CompressionChoice(options.SnapshotWindowChunks);
         _pace = new SnapshotPace(options);
         Snapshot = SnapshotContents.ReadMetadata(store);
         _scan = store.ScanToEnd([], []);
@@ -158,16 +162,15 @@ internal sealed class OutgoingSnapshot : IDisposable
         var plainBytes = chunk.PlainBytes > 0 ? chunk.PlainBytes : chunk.Records.Length;
         BytesAcknowledged += plainBytes;
         _pace.OnAcknowledged(madeAt, now);
-        var wasCompressing = _choice.Compresses;
         _choice.OnAcknowledged(plainBytes, _pace.HoldsBack, now);
-        // Plain chunks of the same records would overfill a slow link's queue.
-        if (wasCompressing && !_choice.Compresses)
-            _pace.Shrink(_shareSent);
         LentBytes.Return(chunk.Records);
     }
 
     private SnapshotPart.Chunk Make()
     {
+        // Plain chunks of the same records would overfill a slow link's queue.
+        if (_wasCompressing && !_choice.Compresses)
+            _pace.Scale(_shareSent);
         if (_records.WrittenCount == 0)
             ReadRecords();
         var isCurrentPeer = _sender.Knows(To, PeerFeatures.CompressedSnapshots);
@@ -188,6 +191,10 @@ internal sealed class OutgoingSnapshot : IDisposable
                 : new SnapshotPart.Chunk(Id, _made, _isAllMade, _sum, LentBytes.CopyOf(records));
         _made++;
         _shareSent = chunk.PlainBytes > 0 ? (double)chunk.Records.Length / chunk.PlainBytes : 1;
+        // Compression gains nothing until the chunks have grown to fill the link again.
+        if (!_wasCompressing && _choice.Compresses)
+            _pace.Scale(1 / _shareSent);
+        _wasCompressing = _choice.Compresses;
         _hasCompressed |= chunk.PlainBytes > 0;
         if (_recordsTaken == _records.WrittenCount)
         {

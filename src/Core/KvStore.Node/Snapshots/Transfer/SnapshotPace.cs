@@ -43,8 +43,8 @@ internal sealed class SnapshotPace(NodeOptions options)
 
     private int Least => Math.Min(ChunkBytesMin, options.SnapshotChunkBytes);
 
-    /// <summary>Makes the chunks smaller at once, before each of their bytes takes more of the link.</summary>
-    public void Shrink(double factor) => _bytes = Math.Max(_bytes * factor, Least);
+    /// <summary>Changes the chunks at once, so that they take as much of the link when compression ends or begins.</summary>
+    public void Scale(double factor) => _bytes = Math.Clamp(_bytes * factor, Least, options.SnapshotChunkBytes);
 
     public void OnAcknowledged(Instant madeAt, Instant now)
     {

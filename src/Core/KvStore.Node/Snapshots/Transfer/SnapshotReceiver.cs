@@ -166,7 +166,7 @@ internal sealed class SnapshotReceiver(
             incoming.LastProgress = now;
             if (!incoming.TryWrite(chunk))
             {
-                Abandon("the checksum of the records does not match");
+                Abandon("the checksum of the records does not match, or they are malformed");
                 Refuse(from, chunk.Id, CatchUpProblem.Damaged);
                 return;
             }
