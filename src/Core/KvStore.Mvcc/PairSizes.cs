@@ -14,6 +14,9 @@ public static class PairSizes
     /// <summary>The memory for one <see cref="PairSize"/> in a list that has just doubled, with the old array.</summary>
     private const int ListedBytes = 3 * 16;
 
+    /// <summary>A store with a larger pair is laid out from its values, which only takes longer.</summary>
+    private const int PairBytesMax = 64 << 20;
+
     /// <summary>
     /// Returns the sizes in revision order. Returns null if they need more than <paramref name="memoryBytesMax"/>, if
     /// the key table is damaged, or as soon as <paramref name="isWanted"/>, called before each row, is false.
@@ -28,6 +31,9 @@ public static class PairSizes
             {
                 var isFull = sizes.Count >= memoryBytesMax / ListedBytes;
                 if (isFull || !isWanted() || !TryRead(rows.Key, rows.Value, out var size))
+                    return null;
+                // The layout allocates each size, and a damaged row may claim gigabytes.
+                if (size.Bytes > Math.Min(memoryBytesMax, PairBytesMax))
                     return null;
                 sizes.Add(size);
             }

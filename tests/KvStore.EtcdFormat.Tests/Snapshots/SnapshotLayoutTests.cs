@@ -63,6 +63,7 @@ public sealed class SnapshotLayoutTests : IDisposable
     [InlineData("6B61", "01010001")] // no revision
     [InlineData("6B6100000000000F00000000000000000000", "0101")] // no size
     [InlineData("6B6100000000000F00000000000000000000", "010100FFFFFFFF0F")] // a size of 4 GiB
+    [InlineData("6B6100000000000F00000000000000000000", "010100F0FFFFFF07")] // a size just below 2 GiB
     [InlineData("6B6180000000000000000000000000000000", "01010001")] // a negative revision
     [InlineData("6B6100000000000000020000000000000000", "01010001")] // the revision of another key
     public void KeyTable_WithAMalformedRow_ChangesNothing(string key, string row)
