@@ -41,6 +41,16 @@ public sealed class SortedTablesTests : IDisposable
     }
 
     [Fact]
+    public void SmallStore_GetsTablesThatAreCheapToClean()
+    {
+        using var store = RocksOrderedStore.Open(_directory, new RocksStoreOptions());
+
+        Fill(store, from: 0, count: 4000);
+
+        RocksOrderedStore.TableFilesIn(_directory).Count.Should().Be(3);
+    }
+
+    [Fact]
     public void DeletedValues_AreCleanedFromTheTables()
     {
         using var store = RocksOrderedStore.Open(_directory, _options);
