@@ -51,12 +51,12 @@ internal static class Listeners
             .ConfigureKestrel(kestrel =>
             {
                 GrpcKestrel.Configure(kestrel, limits);
-                if (options.IsForPeers)
+                if (options.HasLargeBlocks)
                     kestrel.ConfigureEndpointDefaults(PeerSocketBlocks.KeepFromStreams);
                 foreach (var shared in ByAddress(options.Urls))
                     Bind(kestrel, bound.BoundTo(shared[0]), shared, options.Flag, limits, options.Tls);
             });
-        if (options.IsForPeers)
+        if (options.HasLargeBlocks)
             builder.Services.AddSingleton<IMemoryPoolFactory<byte>, PeerSocketBlocks>();
         // Handle a peer's message on the thread that has read it. Posting it to a lane costs less than switching
         // threads, and a heartbeat must not wait in the thread pool. For clients, the switch pays off: the answers of
@@ -236,4 +236,7 @@ internal sealed record ListenerOptions
     public required ConnectionLimit Connections { get; init; }
 
     public bool IsForPeers { get; init; }
+
+    /// <summary>Whether to use <see cref="PeerSocketBlocks"/>, which the memory budget does not count.</summary>
+    public bool HasLargeBlocks { get; init; }
 }

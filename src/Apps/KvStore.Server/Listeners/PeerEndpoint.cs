@@ -98,6 +98,7 @@ internal sealed class PeerEndpoint : IAsyncDisposable
             Pipeline = pipeline,
             Connections = parts.Descriptors.Peers,
             IsForPeers = true,
+            HasLargeBlocks = !options.Memory.IsSmall,
         };
         return Listeners.StartAsync(parts.Sockets, listener, parts.Logger);
     }

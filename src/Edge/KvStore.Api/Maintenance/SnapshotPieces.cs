@@ -1,7 +1,7 @@
-using System.Buffers;
 using System.Security.Cryptography;
 using KvStore.EtcdFormat;
 using KvStore.Grpc;
+using KvStore.Primitives;
 
 namespace KvStore.Api;
 
@@ -26,9 +26,8 @@ internal static class SnapshotPieces
     {
         using var sum = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         using var pieces = image.DatabasePieces(PieceBytes).GetEnumerator();
-        using var first = MemoryPool<byte>.Shared.Rent(BatchBytes);
-        using var second = MemoryPool<byte>.Shared.Rent(BatchBytes);
-        var (filled, spare) = (first.Memory, second.Memory);
+        var filled = LargeArrays.Allocate(BatchBytes);
+        var spare = LargeArrays.Allocate(BatchBytes);
         var reading = FillAsync(filled, pieces);
         var hashing = Task.CompletedTask;
         try
