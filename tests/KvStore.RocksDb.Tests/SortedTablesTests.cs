@@ -66,7 +66,9 @@ public sealed class SortedTablesTests : IDisposable
         store.Sizes.TotalBytes.Should().BeCloseTo(200 * ValueBytes, 10 * ValueBytes);
     }
 
-    /// <summary>RocksDB takes a table over by a hard link, and a crash may come before the first name is gone.</summary>
+    /// <summary>
+    /// RocksDB takes a table over by a hard link, and a crash may come before the first name is gone.
+    /// </summary>
     [Fact]
     public async Task LinkThatACrashLeft_DoesNotLetATableBeOverwritten()
     {

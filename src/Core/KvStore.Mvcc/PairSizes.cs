@@ -11,7 +11,9 @@ namespace KvStore.Mvcc;
 /// </summary>
 public static class PairSizes
 {
-    /// <summary>The memory for one <see cref="PairSize"/> in a list that has just doubled, with the old array.</summary>
+    /// <summary>
+    /// The memory for one <see cref="PairSize"/> in a list that has just doubled, with the old array.
+    /// </summary>
     private const int ListedBytes = 3 * 16;
 
     /// <summary>A store with a larger pair is laid out from its values, which only takes longer.</summary>

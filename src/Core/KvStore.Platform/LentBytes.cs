@@ -9,7 +9,9 @@ namespace KvStore.Platform;
 /// </summary>
 public static class LentBytes
 {
-    /// <summary>Smaller arrays are cheap to collect. <see cref="ByteWriter"/> uses the pool from the same size on.</summary>
+    /// <summary>
+    /// Smaller arrays are cheap to collect. <see cref="ByteWriter"/> uses the pool from the same size on.
+    /// </summary>
     private const int PooledBytesMin = 128 << 10;
 
     public static ReadOnlyMemory<byte> CopyOf(ReadOnlySpan<byte> bytes)
@@ -29,7 +31,9 @@ public static class LentBytes
         return writer;
     }
 
-    /// <summary>Gives up the whole array of which these bytes are a part. Only its last owner calls this, once.</summary>
+    /// <summary>
+    /// Gives up the whole array of which these bytes are a part. Only its last owner calls this, once.
+    /// </summary>
     public static void Return(ReadOnlyMemory<byte> bytes)
     {
         if (MemoryMarshal.TryGetArray(bytes, out var part) && part.Array is { Length: >= PooledBytesMin })

@@ -64,7 +64,8 @@ public static class SilentConnections
         }
         catch (Exception refused) when (refused is SocketException or ObjectDisposedException)
         {
-            // The system keeps its default for this option. If the socket is closed or broken, its next use reports that.
+            // The system keeps its default for this option. If the socket is closed or broken, its next use reports
+            // that.
         }
     }
 

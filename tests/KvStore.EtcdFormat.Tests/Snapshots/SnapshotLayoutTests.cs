@@ -99,7 +99,9 @@ public sealed class SnapshotLayoutTests : IDisposable
         questions.Should().Be(101);
     }
 
-    /// <summary>Writes transactions of puts and deletions, with values up to beyond a leaf's size, and a bump.</summary>
+    /// <summary>
+    /// Writes transactions of puts and deletions, with values up to beyond a leaf's size, and a bump.
+    /// </summary>
     private void Fill(ulong seed)
     {
         const int Bump = 400;

@@ -24,7 +24,9 @@ public sealed class SnapshotLinkTests
         scene.Link.SnapshotBytes.Should().BeInRange(1, 100 * _text.Length / 10);
     }
 
-    /// <summary>The link carries the compressed chunks at once, but the same records in plain ones only slowly.</summary>
+    /// <summary>
+    /// The link carries the compressed chunks at once, but the same records in plain ones only slowly.
+    /// </summary>
     [Fact]
     public void TrialOfPlainChunks_OnASlowLink_DoesNotDelayWrites()
     {
@@ -43,7 +45,9 @@ public sealed class SnapshotLinkTests
         scene.Link.SnapshotBytes.Should().BeLessThan(2_000_000);
     }
 
-    /// <summary>A whole window of chunks is on its way when a trial begins, and says nothing about that trial.</summary>
+    /// <summary>
+    /// A whole window of chunks is on its way when a trial begins, and says nothing about that trial.
+    /// </summary>
     [Theory]
     [InlineData(100)]
     [InlineData(250)]

@@ -134,8 +134,8 @@ internal sealed class StoreWarmUp(MemoryBudget budget, ILogger logger)
     }
 
     /// <summary>
-    /// Leaves out the oldest files, which have the most replaced values. The others are loaded from old to new. A backup
-    /// or a snapshot reads in about that order, so it finds the files cached, and does not compete for the disk.
+    /// Leaves out the oldest files, which have the most replaced values. The others are loaded from old to new. A
+    /// backup or a snapshot reads in about that order, so it finds the files cached, and does not compete for the disk.
     /// </summary>
     private static void Load(List<FileInfo> files, long bytesLeftOut, CancellationToken stop)
     {

@@ -38,12 +38,16 @@ internal sealed class SnapshotPace(NodeOptions options)
     /// <summary>The length of the next chunk's records before compression.</summary>
     public int ChunkBytes => (int)_bytes;
 
-    /// <summary>Whether the chunks are far below their full size. Short pauses of a process do not cause that.</summary>
+    /// <summary>
+    /// Whether the chunks are far below their full size. Short pauses of a process do not cause that.
+    /// </summary>
     public bool HoldsBack => _bytes < options.SnapshotChunkBytes / 2;
 
     private int Least => Math.Min(ChunkBytesMin, options.SnapshotChunkBytes);
 
-    /// <summary>Changes the chunks at once, so that they take as much of the link when compression ends or begins.</summary>
+    /// <summary>
+    /// Changes the chunks at once, so that they take as much of the link when compression ends or begins.
+    /// </summary>
     public void Scale(double factor) => _bytes = Math.Clamp(_bytes * factor, Least, options.SnapshotChunkBytes);
 
     public void OnAcknowledged(Instant madeAt, Instant now)
