@@ -49,8 +49,8 @@ public sealed class SnapshotLinkTests
     /// A whole window of chunks is on its way when a trial begins, and says nothing about that trial.
     /// </summary>
     [Theory]
-    [InlineData(100)]
-    [InlineData(250)]
+    [InlineData(200)]
+    [InlineData(300)]
     public void Snapshot_OnALongSlowLink_StaysCompressed(int delayMillis)
     {
         const int StoreBytes = 60_000_000;
@@ -64,7 +64,7 @@ public sealed class SnapshotLinkTests
         scene.Late.Start();
         scene.UntilCaughtUp();
 
-        scene.Link.SnapshotBytes.Should().BeLessThan(StoreBytes / 4);
+        scene.Link.SnapshotBytes.Should().BeLessThan(StoreBytes / 7, "the values compress to a twelfth");
     }
 
     [Fact]
