@@ -6,44 +6,83 @@ namespace KvStore.Ctl;
 /// Writes a private file whole or not at all: under another name first, which is synced and then renamed. The directory
 /// is synced last, so that the file survives a loss of power.
 /// </summary>
+/// <remarks>
+/// Two commands may use the same name for their unfinished files, and neither may rename or delete the other's. So the
+/// unfinished file stays locked until it is renamed, and the second command fails.
+/// </remarks>
 internal static class WholeFile
 {
+    /// <summary>On Unix, only None makes .NET take an exclusive flock. On Windows, the rename needs Delete.</summary>
+    private static FileShare Exclusive => OperatingSystem.IsWindows() ? FileShare.Delete : FileShare.None;
+
     public static async Task<T> WriteAsync<T>(string target, string part, Func<FileStream, Task<T>> write)
     {
+        T result;
+        DeleteAbandoned(part);
         try
         {
-            T result;
-            await using (var file = Create(part))
+            await using var file = Create(part);
+            try
             {
                 result = await write(file);
                 OutputFiles.Sync(file);
+                if (!IsStillAt(file, part))
+                    throw new IOException($"{part} was deleted or replaced while it was written; nothing was saved");
+                File.Move(part, target, overwrite: true);
             }
-
-            File.Move(part, target, overwrite: true);
-            FileNames.Sync(target);
-            return result;
+            catch when (IsStillAt(file, part))
+            {
+                File.Delete(part);
+                throw;
+            }
         }
         catch (ArgumentOutOfRangeException tooLarge)
         {
             // .NET throws this for EFBIG: the file reached the limit of `ulimit -f` or of the file system.
-            File.Delete(part);
             throw new IOException($"write {part}: file too large", tooLarge);
         }
-        catch
+
+        FileNames.Sync(target);
+        return result;
+    }
+
+    /// <summary>Deletes the file of a command that was killed. Throws if its command still holds the lock.</summary>
+    private static void DeleteAbandoned(string part)
+    {
+        if (!File.Exists(part))
+            return;
+        using var locked = FileNames.IsIrregular(part) ? null : LockIfPermitted(part);
+        File.Delete(part);
+    }
+
+    /// <summary>Null for a file that cannot be opened but may be deleted, such as another user's.</summary>
+    private static FileStream? LockIfPermitted(string path)
+    {
+        try
         {
-            File.Delete(part);
-            throw;
+            return new FileStream(path, FileMode.Open, FileAccess.Write, Exclusive);
+        }
+        catch (Exception failed) when (failed is UnauthorizedAccessException or FileNotFoundException)
+        {
+            return null;
         }
     }
 
     private static FileStream Create(string path)
     {
+        var created = new FileStreamOptions
+        {
+            Mode = FileMode.CreateNew,
+            Access = FileAccess.Write,
+            Share = Exclusive,
+        };
         // The file contains keys. Create it private, because a later chmod would not stop a reader who has opened it.
-        var created = new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write };
         if (!OperatingSystem.IsWindows())
             created.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-        if (File.Exists(path))
-            File.Delete(path);
         return new FileStream(path, created);
     }
+
+    /// <summary>Scripts, etcdctl and older releases ignore the lock, and some file systems have none.</summary>
+    private static bool IsStillAt(FileStream file, string path) =>
+        !OperatingSystem.IsLinux() || OutputFiles.IsAt(file, path);
 }
