@@ -31,6 +31,7 @@ public sealed class WholeFileTests : IDisposable
     [Fact]
     public async Task UnfinishedFile_ThatAnotherProgramReplaced_IsNeitherRenamedNorDeleted()
     {
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "only on Linux is an open file compared with its name");
         await File.WriteAllTextAsync(Target, "older");
         var goOn = new TaskCompletionSource();
         var writing = WriteAsync("ours", goOn.Task);
@@ -67,6 +68,32 @@ public sealed class WholeFileTests : IDisposable
         (await File.ReadAllTextAsync(Target)).Should().Be("older");
         await WriteAsync("new", Task.CompletedTask);
         (await File.ReadAllTextAsync(Target)).Should().Be("new");
+    }
+
+    /// <summary>No file can be that long, so each flush of the buffer fails, as on a full disk.</summary>
+    [Fact]
+    public async Task Buffer_ThatCannotBeWritten_LeavesNoFile()
+    {
+        var writing = WholeFile.WriteAsync(Target, Part, static file =>
+        {
+            file.Position = long.MaxValue - 1;
+            file.Write("too much"u8);
+            return Task.FromResult(0);
+        });
+
+        await Awaiting(() => writing).Should().ThrowAsync<IOException>();
+        Directory.EnumerateFiles(_folder.Path).Should().BeEmpty();
+    }
+
+    [Fact]
+    public async Task Link_AtTheUnfinishedName_IsDeleted_AndNotFollowed()
+    {
+        Assert.SkipWhen(OperatingSystem.IsWindows(), "links need a privilege there");
+        File.CreateSymbolicLink(Part, _folder.Combine("missing"));
+
+        await WriteAsync("new", Task.CompletedTask);
+
+        Directory.EnumerateFiles(_folder.Path).Should().Equal(Target);
     }
 
     /// <summary>The unfinished file exists when this returns, and is finished after <paramref name="pause"/>.</summary>

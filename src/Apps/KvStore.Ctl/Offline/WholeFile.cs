@@ -1,4 +1,5 @@
 using KvStore.Platform.Linux;
+using Microsoft.Win32.SafeHandles;
 
 namespace KvStore.Ctl;
 
@@ -22,15 +23,17 @@ internal static class WholeFile
         try
         {
             await using var file = Create(part);
+            // Asking for the handle later would flush the stream, which fails again on a full disk.
+            var handle = file.SafeFileHandle;
             try
             {
                 result = await write(file);
                 OutputFiles.Sync(file);
-                if (!IsStillAt(file, part))
+                if (!IsStillAt(handle, part))
                     throw new IOException($"{part} was deleted or replaced while it was written; nothing was saved");
                 File.Move(part, target, overwrite: true);
             }
-            catch when (IsStillAt(file, part))
+            catch when (IsStillAt(handle, part))
             {
                 File.Delete(part);
                 throw;
@@ -49,22 +52,29 @@ internal static class WholeFile
     /// <summary>Deletes the file of a command that was killed. Throws if its command still holds the lock.</summary>
     private static void DeleteAbandoned(string part)
     {
-        if (!File.Exists(part))
+        var found = new FileInfo(part);
+        if (!found.Exists)
             return;
-        using var locked = FileNames.IsIrregular(part) ? null : LockIfPermitted(part);
-        File.Delete(part);
-    }
+        if (found.LinkTarget is not null || FileNames.IsIrregular(part))
+        {
+            File.Delete(part);
+            return;
+        }
 
-    /// <summary>Null for a file that cannot be opened but may be deleted, such as another user's.</summary>
-    private static FileStream? LockIfPermitted(string path)
-    {
         try
         {
-            return new FileStream(path, FileMode.Open, FileAccess.Write, Exclusive);
+            using var locked = File.OpenHandle(part, FileMode.Open, FileAccess.Write, Exclusive);
+            if (IsStillAt(locked, part))
+                File.Delete(part);
         }
-        catch (Exception failed) when (failed is UnauthorizedAccessException or FileNotFoundException)
+        catch (FileNotFoundException)
         {
-            return null;
+            // Its command has just ended.
+        }
+        catch (UnauthorizedAccessException)
+        {
+            // Another user's file cannot be locked. If its command still runs, that command fails before its rename.
+            File.Delete(part);
         }
     }
 
@@ -83,6 +93,6 @@ internal static class WholeFile
     }
 
     /// <summary>Scripts, etcdctl and older releases ignore the lock, and some file systems have none.</summary>
-    private static bool IsStillAt(FileStream file, string path) =>
-        !OperatingSystem.IsLinux() || OutputFiles.IsAt(file, path);
+    private static bool IsStillAt(SafeFileHandle file, string path) =>
+        !OperatingSystem.IsLinux() || OutputFiles.IsAt(file, Path.GetFullPath(path));
 }

@@ -42,7 +42,7 @@ internal sealed class LogFile : ILogEventSink, IDisposable
         using var text = new StringWriter(CultureInfo.InvariantCulture) { NewLine = "\n" };
         _formatter.Format(logEvent, text);
         var line = Encoding.UTF8.GetBytes(text.ToString());
-        if (!_isStream && !OutputFiles.IsAt(_file, _path))
+        if (!_isStream && !OutputFiles.IsAt(_file.SafeFileHandle, _path))
             TryReopen();
         if (IsFullFor(line.Length))
             Rotate(_old!);

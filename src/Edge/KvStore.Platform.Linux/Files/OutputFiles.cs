@@ -87,5 +87,5 @@ public static class OutputFiles
     }
 
     /// <summary>False if the open file was moved or deleted, so that the path no longer leads to it.</summary>
-    public static bool IsAt(FileStream file, string path) => Libc.IsSameFile(file.SafeFileHandle, path);
+    public static bool IsAt(SafeFileHandle file, string path) => Libc.IsSameFile(file, path);
 }
