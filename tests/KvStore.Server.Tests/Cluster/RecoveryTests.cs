@@ -1,6 +1,8 @@
 using System.Text.Json;
 using System.Text.RegularExpressions;
 using KvStore.Grpc.Client;
+using KvStore.Node;
+using KvStore.Platform.Linux;
 using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
@@ -130,6 +132,7 @@ public sealed class RecoveryTests : IDisposable
         var newest = _members[2];
         await StartAsync(old, _members[1]);
         await UntilPutAsync(old, "first");
+        await UntilHistoryIsStoredAsync(old);
         await old.KillAsync();
         await ShellAsync($"cp -a {DirectoryOf(old)} copy");
         await StartAsync(old);
@@ -258,7 +261,8 @@ public sealed class RecoveryTests : IDisposable
     public async Task Recover_BesideMembersThatFoundedAgain_TellsTheirHistoryFromItsOwn()
     {
         var survivor = _members[0];
-        await StartAsync(_members, "history has an ID");
+        await StartAsync(_members);
+        await UntilHistoryIsStoredAsync(survivor);
         await UntilPutAsync(survivor, "acknowledged");
         await survivor.TerminateAsync();
         await KillAsync(_members[1..]);
@@ -368,6 +372,16 @@ public sealed class RecoveryTests : IDisposable
             TimeSpan.FromMinutes(2),
             TimeSpan.FromMilliseconds(200)
         );
+
+    /// <summary>
+    /// A new cluster takes writes before its history has an ID. Without that ID in the member's identity file,
+    /// `member recover` takes every peer that serves for a member of the same history.
+    /// </summary>
+    private static Task UntilHistoryIsStoredAsync(ServerProcess member)
+    {
+        var identity = new IdentityFile(new OsFileSystem(), new NodeOptions { DataDirectory = DirectoryOf(member) });
+        return Until.TrueAsync(() => identity.Read() is { History: not 0 });
+    }
 
     private static Task UntilPutAsync(ServerProcess member, string value) =>
         UntilSucceedsAsync(member, "put", "k", value);
