@@ -157,6 +157,33 @@ tests:
               summary: "The disk of a has damaged 3 stores within a week."
               runbook_url: file:///usr/share/doc/kvstore/troubleshoot/index.md#diskdamagesstores
 
+  - name: a member that waits for a store has no vote, and is damaged across its restarts
+    interval: 1m
+    input_series:
+      - {series: 'up{job="kvstore", instance="a"}', values: 1x4 0 1x10}
+      - {series: 'up{job="kvstore", instance="b"}', values: 1x16}
+      - {series: 'up{job="kvstore", instance="c"}', values: 1x16}
+      - {series: 'kvstore_waiting_for_store{job="kvstore", instance="a"}', values: 1x4 stale 1x5 0x4}
+      - {series: 'kvstore_waiting_for_store{job="kvstore", instance="b"}', values: 0x16}
+      - {series: 'kvstore_store_damaged{job="kvstore", instance="a"}', values: 1x4 stale 1x5 0x4}
+    alert_rule_test:
+      - alertname: QuorumAtRisk
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: kvstore}
+            exp_annotations:
+              summary: "kvstore: one more failure stops writes, or writes have already stopped."
+              runbook_url: file:///usr/share/doc/kvstore/troubleshoot/index.md#quorumatrisk
+      - alertname: StoreDamaged
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: kvstore, instance: a}
+            exp_annotations:
+              summary: "a has a damaged store, and has not repaired it."
+              runbook_url: file:///usr/share/doc/kvstore/troubleshoot/index.md#storedamaged
+      - {alertname: QuorumAtRisk, eval_time: 15m, exp_alerts: []}
+      - {alertname: StoreDamaged, eval_time: 15m, exp_alerts: []}
+
   - name: members that differ fire once, until they agree
     interval: 5m
     input_series:

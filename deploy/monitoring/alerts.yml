@@ -37,9 +37,9 @@ groups:
           summary: "{{ $labels.job }}: Prometheus has no target for {{ $value }} of its members."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#membermissing'
       - alert: QuorumAtRisk
-        # Only while a member is down: clusters of one or two never survive a failure.
+        # Only while a member is down: clusters of one or two never survive a failure. A member that waits for a store does not vote.
         expr: >-
-          (sum by (job) (up{job=~".*(kvstore|etcd).*"}) or 0 * job:scraped_members:count)
+          (sum by (job) (up{job=~".*(kvstore|etcd).*"} unless on (job, instance) kvstore_waiting_for_store == 1) or 0 * job:scraped_members:count)
           < (job:scraped_members:count + 3) / 2 < job:scraped_members:count
         for: 1m
         labels: {severity: critical}
@@ -167,8 +167,8 @@ groups:
           summary: "{{ $labels.instance }} uses {{ $value }} % of its file descriptors or client connections."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#filedescriptorslow'
       - alert: StoreDamaged
-        # A member with a sound peer repairs a store of several gigabytes within this time.
-        expr: kvstore_store_damaged > 0
+        # A member with a sound peer repairs a store of several gigabytes within this time. One that gets no store restarts, and may miss a scrape.
+        expr: last_over_time(kvstore_store_damaged[2m]) > 0
         for: 5m
         labels: {severity: critical}
         annotations:

@@ -41,6 +41,7 @@ internal sealed class StorelessRepair(ServerParts parts, StorageException damage
     {
         var lateNetwork = new LatePeerNetwork();
         using var node = StorelessNode.Start(PlatformWith(lateNetwork), NodeSetup.Options(parts));
+        parts.Probes.ShowStoreless(node.Self);
         using var lanes = parts.Lanes;
         using var ticks = new TickPump(parts.Clock, parts.Options.HeartbeatInterval, _ => node.Tick());
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(stop);

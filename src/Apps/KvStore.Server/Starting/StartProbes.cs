@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using KvStore.Node;
+using KvStore.Primitives;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Serilog;
@@ -10,7 +11,7 @@ namespace KvStore.Server;
 
 /// <summary>
 /// Answers health probes with "alive, but not ready" before the member takes part: its data is being converted, or
-/// a member waits without data or behind a fence.
+/// a member waits without data, for a store, or behind a fence.
 /// </summary>
 internal sealed class StartProbes(
     ServerOptions options,
@@ -29,6 +30,7 @@ internal sealed class StartProbes(
 
     private WebApplication? _metrics;
     private volatile RequestDelegate? _member;
+    private volatile Func<string>? _metricsPage;
     private long _loggedAt;
 
     /// <summary>Why the member is not ready. The start sets it, and the threads of probes read it.</summary>
@@ -54,6 +56,9 @@ internal sealed class StartProbes(
         logger.Warn(reason, [("data-dir", options.DataDirectory), ("errors", errors), .. options.RepairAdviceFields]);
     }
 
+    /// <summary>Answers /metrics as a member that waits for a store. During other waits, /metrics fails.</summary>
+    public void ShowStoreless(MemberId self) => _metricsPage = () => StorelessMetrics.Of(self);
+
     /// <summary>
     /// Lets the member answer on the existing metrics listener. A new listener would briefly refuse probes.
     /// </summary>
@@ -65,18 +70,21 @@ internal sealed class StartProbes(
     }
 
     /// <summary>
-    /// Waits for the conversion. If it takes long, the client port answers probes too, but no gRPC calls.
+    /// Waits for the conversion. If it takes long, the client ports answer probes too, but no gRPC calls. That includes
+    /// a port that otherwise serves only gRPC, because kvctl knows no other address of the member.
     /// </summary>
     public async Task DuringAsync(Task conversion)
     {
-        var hasHttpPort = options.ListenClientHttp.Count > 0;
-        var urls = hasHttpPort ? options.ListenClientHttp : options.ListenClient;
-        var flag = hasHttpPort ? ClientListeners.HttpUrls : ClientListeners.ClientUrls;
         WebApplication? clients = null;
+        WebApplication? httpClients = null;
         try
         {
             if (await Task.WhenAny(conversion, Task.Delay(_longConversion)) != conversion)
-                clients = await ListenAsync(urls, flag, speaksHttp2: false);
+            {
+                clients = await ListenAsync(options.ListenClient, ClientListeners.ClientUrls, speaksHttp2: false);
+                if (options.ListenClientHttp is [_, ..] urls)
+                    httpClients = await ListenAsync(urls, ClientListeners.HttpUrls, speaksHttp2: false);
+            }
         }
         finally
         {
@@ -84,6 +92,7 @@ internal sealed class StartProbes(
             // conversion.
             await conversion.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             await Listeners.StopAsync(clients);
+            await Listeners.StopAsync(httpClients);
         }
 
         await conversion;
@@ -108,6 +117,12 @@ internal sealed class StartProbes(
 
     private Task AnswerAsync(HttpContext http)
     {
+        if (http.Request.Path.Value == "/metrics" && _metricsPage is { } page)
+        {
+            http.Response.ContentType = "text/plain; version=0.0.4; charset=utf-8";
+            return http.Response.WriteAsync(page());
+        }
+
         var reason = Reason;
         var escaped = JsonEncodedText.Encode(reason, JavaScriptEncoder.UnsafeRelaxedJsonEscaping);
         var isSerializable = http.Request.Query["serializable"] == "true";

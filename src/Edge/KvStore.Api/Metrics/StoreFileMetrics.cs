@@ -26,6 +26,7 @@ internal sealed class StoreFileMetrics(IKvNode node, ApiOptions options)
         text.Only(MetricTable.StoreFilesSizeInBytes, sizes.TotalBytes);
         text.Only(MetricTable.StoreDeadBytes, sizes.DeadBytes);
         text.Only(MetricTable.StoreDamaged, node.Damage is null ? 0 : 1);
+        text.Only(MetricTable.WaitingForStore, 0);
         text.Only(MetricTable.StoreRecentRepairs, options.RecentRepairs());
         text.Only(MetricTable.StoreLayout, 1, PrometheusText.Label("layout", sizes.IsSplit ? "split" : "unified"));
         text.Family(MetricTable.StoreWaitingTables);
