@@ -1,4 +1,5 @@
 using KvStore.Platform.Linux;
+using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
@@ -153,6 +154,47 @@ public sealed class MemberMachineTests : IDisposable
             await _machine.ShellAsync("diff -r etc-a/certs new; diff -r etc-a/certs.before old");
         });
         kills.Should().Be(3);
+    }
+
+    [Theory]
+    [InlineData("truncate -s 9 snap/db-*/MANIFEST-*")]
+    [InlineData("truncate -s 16 identity")]
+    [InlineData("rm -r wal")]
+    public async Task DamagedData_KeepsNeitherSettingsNorCertificatesFromChanging(string damage)
+    {
+        await CreateAsync();
+        await _machine.RunAsync(_machine.Install("a"));
+        await (await _machine.StartAsync("a")).TerminateAsync();
+        await _machine.ShellAsync($"cd data-a/member; {damage}");
+        string[] configure = ["member", "configure", "--config-dir", _machine.ConfigOf("a")];
+
+        await _machine.ChangesOnceAsync([.. configure, "ETCD_LOG_LEVEL=warn", "ETCD_STORE_LAYOUT=unified"]);
+        await _machine.InFolderAsync("cert", "renew", "a");
+        await _machine.ChangesOnceAsync(_machine.Install("a"));
+
+        (await _machine.RefusedAsync([.. configure, "ETCD_MAX_TXN_OPS=5oo"])).Should().Contain("invalid value");
+        var whole = await ChildProcess.RunAsync(Checkout.Server, ["check", "--env-file", _machine.SettingsOf("a")]);
+        whole.ExitCode.Should().Be(1, "the whole check still finds the damage");
+    }
+
+    [Fact]
+    public async Task Configure_WithAServerOfAnEarlierRelease_GivesItOnlyFlagsThatItKnows()
+    {
+        var server = _machine.PathOf("kvstore");
+        await File.WriteAllTextAsync(
+            server,
+            """
+            #!/bin/sh
+            case "$*" in
+              'check --help') echo '  kvstore check [--env-file FILE] [--user NAME] [flags]' ;;
+              *--settings-only*) echo 'error: flag provided but not defined: -settings-only'; exit 1 ;;
+              *) echo 'ok: checked' ;;
+            esac
+            """
+        );
+        await _machine.ShellAsync("chmod +x kvstore");
+
+        new ServerCheck(server).Run("kvstore.env", user: null).Should().Be((true, "ok: checked\n"));
     }
 
     public void Dispose() => _machine.Dispose();

@@ -154,13 +154,14 @@ def can_check(server: Path = SERVER) -> bool:
 
 
 def check_settings(text: str, server: Path = SERVER) -> str:
-    """Returns the warnings, or fails if this program would not start."""
+    """Returns the warnings, or fails if this program would refuse the settings. Only an earlier release also reads the store."""
     if not can_check(server):
         return ""
+    scope = ["--settings-only"] if "--settings-only" in attempt(server, "check", "--help").stdout else []
     draft = STATE / "kvstore.env"
     write(draft, text)
     try:
-        return run(server, "check", "--user", service().user, "--env-file", draft)
+        return run(server, "check", *scope, "--user", service().user, "--env-file", draft)
     finally:
         draft.unlink()
 

@@ -5,10 +5,12 @@ using KvStore.Platform.Linux;
 
 namespace KvStore.Ctl;
 
-/// <summary>Runs `kvstore check`, because only the server knows its settings.</summary>
+/// <summary>Runs `kvstore check`, because only the server knows its settings. It does not read the store.</summary>
 internal sealed partial class ServerCheck(string program)
 {
     public const string Unrecognized = "warning: unrecognized environment variable ";
+
+    private const string SettingsOnly = "--settings-only";
 
     /// <summary>
     /// Finds the kvstore program, or null. Prefers the one beside kvctl, which is of the same release.
@@ -31,23 +33,11 @@ internal sealed partial class ServerCheck(string program)
 
     public (bool IsValid, string Output) Run(string settings, string? user)
     {
+        // An earlier release of the server refuses this flag, and can only check the data too.
+        var hasFlag = Check(["--help"]).Output.Contains(SettingsOnly, StringComparison.Ordinal);
+        string[] scope = hasFlag ? [SettingsOnly] : [];
         string[] become = user is null ? [] : ["--user", user];
-        try
-        {
-            using var check = Process.Start(
-                new ProcessStartInfo(program, ["check", "--env-file", settings, .. become])
-                {
-                    RedirectStandardOutput = true,
-                }
-            )!;
-            var output = check.StandardOutput.ReadToEnd();
-            check.WaitForExit();
-            return (check.ExitCode == 0, output);
-        }
-        catch (Win32Exception failed)
-        {
-            throw Outcome.Refusal(failed.Message);
-        }
+        return Check(["--env-file", settings, .. scope, .. become]);
     }
 
     /// <summary>
@@ -73,6 +63,23 @@ internal sealed partial class ServerCheck(string program)
                     .Values.Keys.Where(static name => !KnownName().IsMatch(name))
                     .Select(static name => $"{name} is no setting; their names begin with ETCD_")
             );
+
+    private (bool IsValid, string Output) Check(string[] flags)
+    {
+        try
+        {
+            using var check = Process.Start(
+                new ProcessStartInfo(program, ["check", .. flags]) { RedirectStandardOutput = true }
+            )!;
+            var output = check.StandardOutput.ReadToEnd();
+            check.WaitForExit();
+            return (check.ExitCode == 0, output);
+        }
+        catch (Win32Exception failed)
+        {
+            throw Outcome.Refusal(failed.Message);
+        }
+    }
 
     /// <summary>The server's own variables, and those of its runtime and libraries.</summary>
     [GeneratedRegex("^((ETCD|DOTNET|AWS|OTEL|SSL|MALLOC)_|TZ$|TMPDIR$)|_PROXY$", RegexOptions.IgnoreCase)]

@@ -14,17 +14,23 @@ internal static class CheckCommand
     private const string FileFlag = "env-file";
     private const string UserFlag = "user";
 
+    /// <summary>kvctl and Ansible look for this flag in the usage, because earlier releases lack it.</summary>
+    private const string SettingsOnlyFlag = "settings-only";
+
     /// <summary>A smaller quota is most likely a number that has lost its unit.</summary>
     private const long QuotaBytesMin = 1_000_000;
 
     public static void WriteUsage(TextWriter output)
     {
-        output.WriteLine($"  kvstore {Word} [--{FileFlag} FILE] [--{UserFlag} NAME] [flags]");
+        output.WriteLine($"  kvstore {Word} [--{FileFlag} FILE] [--{UserFlag} NAME] [--{SettingsOnlyFlag}] [flags]");
         output.WriteLine(
             "    Say what would fail at a start, or is unwise. Changes nothing, and exits with 1 if it finds an error."
         );
         output.WriteLine(
             "    FILE has the variables, as for systemd's EnvironmentFile. The check runs as the user NAME, in its home directory."
+        );
+        output.WriteLine(
+            $"    With --{SettingsOnlyFlag}, it reads neither the store nor the log, and does not fail for their damage."
         );
     }
 
@@ -38,6 +44,7 @@ internal static class CheckCommand
         var flags = words.ToList();
         var file = Take(flags, FileFlag);
         var user = Take(flags, UserFlag);
+        var readsData = flags.RemoveAll(static word => word is "-" + SettingsOnlyFlag or "--" + SettingsOnlyFlag) == 0;
         var report = new CheckReport();
         var result = "";
         report.Try(() =>
@@ -61,7 +68,7 @@ internal static class CheckCommand
             var options = ServerOptionsReader.Read(Settings.Join(commandLine, given));
             if (ServerTrust.IsSelfContained(options))
                 hideSystemAuthorities();
-            result = Check(options, isService: file is not null && user is not null, report);
+            result = Check(options, isService: file is not null && user is not null, readsData, report);
         });
         foreach (var line in report.Lines)
             output.WriteLine(line);
@@ -70,7 +77,7 @@ internal static class CheckCommand
         return report.HasErrors ? 1 : 0;
     }
 
-    private static string Check(ServerOptions options, bool isService, CheckReport report)
+    private static string Check(ServerOptions options, bool isService, bool readsData, CheckReport report)
     {
         MemberProcess.WarnOfSettings(options, report.Logger);
         // Skip the open-files check for a service, which gets its limit from its systemd unit.
@@ -78,7 +85,7 @@ internal static class CheckCommand
             report.Try(() => DescriptorBudget.Of(options.Memory, report.Logger));
         report.Try(() => new AuthSetup(options, report.Logger, TimeProvider.System).Dispose());
         var host = new HostCheck(options, isService ? ServiceUnit.OwnFile : null, report);
-        var hasData = host.CheckData();
+        var hasData = host.CheckData(readsData);
         host.CheckOutputs();
         host.CheckListeners();
         report.Try(() => SecurityCheck.Run(options, report));
@@ -113,6 +120,8 @@ internal static class CheckCommand
             _ => "start a new",
         };
         var directory = Path.GetFullPath(options.DataDirectory);
+        if (hasData && !readsData)
+            return $"the settings of {options.Name} are valid; its data in {directory} was not read";
         return hasData
             ? $"{options.Name} would start with its data in {directory}"
             : $"{options.Name} has no data in {directory}, and would {plan} cluster";

@@ -1,6 +1,7 @@
 using System.Net.Sockets;
 using KvStore.EtcdFormat;
 using KvStore.Node;
+using KvStore.Platform;
 using KvStore.Platform.Linux;
 
 namespace KvStore.Server;
@@ -25,14 +26,29 @@ internal sealed class HostCheck(ServerOptions options, string? unitFile, CheckRe
 
     /// <summary>
     /// Checks the data and WAL directories, and reports their problems. Returns true if the member has data.
+    /// Without <paramref name="readsData"/>, the store and the log are not read, and other damage is only a warning.
     /// </summary>
-    public bool CheckData()
+    public bool CheckData(bool readsData)
     {
         CheckDirectory("data-dir", options.DataDirectory, isCreated: true);
         if (options.WalDirectory is { } log)
             CheckDirectory("wal-dir", log, isCreated: true);
         var hasData = false;
         report.Try(() =>
+        {
+            try
+            {
+                Inspect();
+            }
+            catch (StorageException damaged) when (!readsData)
+            {
+                report.Warn($"--data-dir: {Remedies.AddedTo(damaged)}");
+                hasData = true;
+            }
+        });
+        return hasData;
+
+        void Inspect()
         {
             var all = new EnumerationOptions { RecurseSubdirectories = true };
             var entries = new[] { _given.MemberDirectory, _given.WalDirectory }
@@ -52,13 +68,12 @@ internal sealed class HostCheck(ServerOptions options, string? unitFile, CheckRe
             var forces = options.Maintenance.ForcesNewCluster && !NodeSetup.MarkOf(options).IsSpent;
             bool IsRunning() => MemberLocks.AreHeld(_files, _given);
 
-            if (hasData && !isOfEtcd)
+            if (readsData && hasData && !isOfEtcd)
                 DataCheck.Run(_files, used with { ForcesNewCluster = forces }, IsRunning, report);
             // Only a warning: a start first removes the copy of an interrupted conversion, which may make room.
             if (LayoutConversion.Obstacle(_files, used, options.StoreLayout) is { } obstacle)
                 report.Warn(obstacle);
-        });
-        return hasData;
+        }
     }
 
     public void CheckOutputs()
