@@ -25,6 +25,19 @@ public abstract record ArchiveUrl(string Text)
             : throw new FormatException("expected file:///PATH, with three slashes, or s3://BUCKET/PREFIX");
     }
 
+    /// <summary>Returns null if the URL is invalid.</summary>
+    public static ArchiveUrl? TryParse(string text)
+    {
+        try
+        {
+            return Parse(text);
+        }
+        catch (FormatException)
+        {
+            return null;
+        }
+    }
+
     /// <summary>
     /// Opens the store without any request, and creates nothing. Dispose the result if it is disposable.
     /// </summary>
@@ -37,6 +50,28 @@ public abstract record ArchiveUrl(string Text)
 
     public string? LocalPath => (this as OfDirectory)?.Root;
 
+    /// <summary>The directory, or the bucket and the prefix, in one spelling and without the options.</summary>
+    public abstract string Place { get; }
+
+    /// <summary>The option <c>endpoint</c> in one spelling. Null for a directory, and for Amazon's S3.</summary>
+    public string? Server => this is OfBucket { Endpoint: { } url } ? new Uri(url).AbsoluteUri.TrimEnd('/') : null;
+
+    /// <summary>
+    /// The text without slashes at the end of its path. Members report this spelling, and kvctl compares it between
+    /// members of different releases, so it must not change.
+    /// </summary>
+    public string ReportedText
+    {
+        get
+        {
+            var path = Text.Split('?')[0];
+            return path.TrimEnd('/') + Text[path.Length..];
+        }
+    }
+
+    /// <summary>True if both URLs have the same place and options, in any spelling.</summary>
+    public bool IsAlike(ArchiveUrl other) => Normalized() == other.Normalized();
+
     /// <summary>True if this is a file URL that points to <paramref name="directory"/> or below it.</summary>
     public bool IsInside(string directory) =>
         this is OfDirectory files
@@ -46,6 +81,19 @@ public abstract record ArchiveUrl(string Text)
         );
 
     public sealed override string ToString() => Text;
+
+    private ArchiveUrl Normalized() =>
+        this is OfBucket bucket
+            ? bucket with
+            {
+                Text = "",
+                Endpoint = Server,
+                HasPathStyle = bucket.HasPathStyle ?? Server is not null,
+            }
+            : this with
+            {
+                Text = "",
+            };
 
     private static OfDirectory ParseFile(string text)
     {
@@ -141,6 +189,8 @@ public abstract record ArchiveUrl(string Text)
 
     internal sealed record OfDirectory(string Text, string Root) : ArchiveUrl(Text)
     {
+        public override string Place => FileScheme + Root;
+
         public override IArchiveStore Open() => new FileArchiveStore(Root);
     }
 
@@ -158,6 +208,8 @@ public abstract record ArchiveUrl(string Text)
         public bool? HasPathStyle { get; init; }
 
         public bool WritesConditionally { get; init; } = true;
+
+        public override string Place => $"{S3Scheme}{Bucket}/{Prefix}";
 
         public override IArchiveStore Open() => new S3ArchiveStore(this, credentials: null);
     }

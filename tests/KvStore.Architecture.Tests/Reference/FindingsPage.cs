@@ -98,7 +98,7 @@ internal static class FindingsPage
         ),
         [Ailment.ArchiveStopped] = (
             Warning,
-            "No member that answers has an archive, but `KVCTL_ARCHIVE_URL` names one. Without that variable, this is a notice if a member had an archive before its last start."
+            "`KVCTL_ARCHIVE_URL` names an archive, but the members that answer write none, or another one. This is a notice if the two URLs may lead to one archive. Without that variable, it is a notice if a member had an archive before its last start."
         ),
         [Ailment.AuditTrailBehind] = (Critical, "The audit log cannot be written, or is too slow."),
         [Ailment.ClientMemoryLow] = (

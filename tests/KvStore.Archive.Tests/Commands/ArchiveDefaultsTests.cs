@@ -7,6 +7,8 @@ namespace KvStore.Archive.Tests;
 [Trait("Tier", "e2e")]
 public sealed class ArchiveDefaultsTests : IAsyncDisposable
 {
+    private static readonly string[] _revert = ["archive", "revert", "--prefix=key", "--at=now"];
+
     private readonly ArchivingMember _ctl = new();
 
     public ValueTask DisposeAsync() => _ctl.DisposeAsync();
@@ -37,6 +39,13 @@ public sealed class ArchiveDefaultsTests : IAsyncDisposable
         (await _ctl.CtlAsync("archive", "verify")).Errors.Should().Contain("invalid KVCTL_ARCHIVE_KEY_FILE");
         await _ctl.SucceedAsync("archive", "verify", "--archive-key-file", key);
         await _ctl.SucceedAsync("archive", "list");
+
+        _ctl.Variables["KVCTL_ARCHIVE_URL"] = otherUrl;
+        var withoutKey = await _ctl.CtlAsync("archive", "get", "key", "--archive-key-file=");
+        withoutKey.Output.Should().Be("key\nclear\n");
+        withoutKey
+            .Errors.Should()
+            .Match($"using the archive {otherUrl} of KVCTL_ARCHIVE_URL\nusing history *, the only one*\n");
     }
 
     [Fact]
@@ -77,12 +86,14 @@ public sealed class ArchiveDefaultsTests : IAsyncDisposable
         string[] toSnapshot = ["archive", "restore", "--to-snapshot", _ctl.Folder.Combine("restored.db")];
 
         var got = await _ctl.CtlAsync("archive", "get", "key");
-        got.Should().Be(new ProcessResult(0, "key\nproduction\n", $"using history {history} of the running cluster\n"));
+        got.Output.Should().Be("key\nproduction\n");
+        got.Errors.Should()
+            .ContainAll($"using history {history} of the running cluster\n", $"unrelated to it: {drillHistory}");
         (await _ctl.SucceedAsync("archive", "get", "key", "--history", drillHistory)).Should().Be("key\ndrill\n");
         (await _ctl.CtlAsync("archive", "get", "key", "--at=1h ago"))
             .Errors.Should()
             .EndWith($"--history can choose {drillHistory}\n");
-        (await _ctl.SucceedAsync("archive", "verify")).Should().ContainAll(history, drillHistory);
+        (await _ctl.SucceedAsync("archive", "verify", _ctl.Url)).Should().ContainAll(history, drillHistory);
         (await _ctl.SucceedAsync("archive", "list"))
             .Should()
             .MatchRegex($"history {history}, .*, current\n")
@@ -126,6 +137,98 @@ public sealed class ArchiveDefaultsTests : IAsyncDisposable
         await _ctl.SucceedAsync([.. revert, "--other-cluster", "--dry-run"]);
         await _ctl.SucceedAsync([.. revert, _ctl.Url]);
         (await _ctl.SucceedAsync("get", "key")).Should().Be("key\nproduction\n");
+    }
+
+    [Fact]
+    public async Task UnrelatedHistory_StopsWhatMakesData_AndVerify_UntilOneIsChosen()
+    {
+        var (lost, lostHistory) = await StartWithAKeyAsync("precious");
+        await lost.TerminateAsync();
+        var (empty, history) = await StartWithAKeyAsync("empty");
+        _ctl.Variables["KVCTL_ARCHIVE_URL"] = _ctl.Url;
+        _ctl.Variables["KVCTL_ENDPOINTS"] = empty.Endpoint;
+        string[] export = ["export", "--archive", _ctl.Url, "--output", _ctl.Folder.Combine("keys")];
+
+        foreach (var command in new[] { export, ["archive", "verify"], _revert })
+        {
+            (await RefusedAsync(command))
+                .Should()
+                .Contain($"unrelated to it: {lostHistory}; choose one with --history");
+            await _ctl.SucceedAsync([.. command, "--history", history]);
+        }
+
+        // Until the empty cluster has archived something, the lost history is the only one.
+        var copy = _ctl.CopyArchive("copy");
+        Directory.Delete(Path.Combine(copy, history), recursive: true);
+        var explicitly = await _ctl.CtlAsync("export", "--archive", "file://" + copy);
+        explicitly.Output.Should().Contain("precious");
+        explicitly.Errors.Should().ContainAll($"unrelated to it: {lostHistory}", "writes to another archive");
+    }
+
+    [Fact]
+    public async Task MovedArchive_StopsWhatMakesData_AndVerify_UntilItsUrlIsGivenOrNoClusterAnswers()
+    {
+        var member = _ctl.NewMember("data");
+        var (former, client) = await _ctl.StartAsync(member.With("--archive-url", _ctl.Url));
+        await client.Kv.PutAsync("key", "former");
+        var history = (await Until.ArchivedAsync(client)).History;
+        await former.TerminateAsync();
+        var presentUrl = "file://" + Directory.CreateDirectory(_ctl.Folder.Combine("present")).FullName;
+        var (present, _) = await _ctl.StartAsync(member.With("--archive-url", presentUrl));
+        await client.Kv.PutAsync("key", "present");
+        await Until.ArchivedAsync(client);
+        _ctl.Variables["KVCTL_ARCHIVE_URL"] = _ctl.Url;
+        _ctl.Variables["KVCTL_ENDPOINTS"] = present.Endpoint;
+        var moved = $"writes to another archive, {presentUrl}";
+        var snapshot = _ctl.Folder.Combine("restored.db");
+        string[] restore = ["archive", "restore", "--to-snapshot", snapshot];
+
+        foreach (var command in new[] { restore, [.. restore, "--history", history], ["archive", "verify"], _revert })
+            (await RefusedAsync(command)).Should().Contain(moved);
+        Path.Exists(snapshot).Should().BeFalse();
+        foreach (var command in new string[][] { ["list"], ["log"], ["get", "key"], ["verify", _ctl.Url] })
+        {
+            var result = await _ctl.CtlAsync(["archive", .. command]);
+            result.ExitCode.Should().Be(0, result.Errors);
+            result.Errors.Should().Contain(moved);
+            result.Output.Should().NotContain("current");
+        }
+
+        (await _ctl.CtlAsync("doctor", "--interval=100ms")).Output.Should().Contain("WARNING   ArchiveStopped");
+        await _ctl.SucceedAsync([.. restore, _ctl.Url]);
+
+        // A link and another spelling name the same archive.
+        Directory.CreateSymbolicLink(_ctl.Folder.Combine("link"), _ctl.Folder.Combine("present"));
+        foreach (var url in new[] { presentUrl + "//", "file://" + _ctl.Folder.Combine("link") })
+        {
+            _ctl.Variables["KVCTL_ARCHIVE_URL"] = url;
+            (await _ctl.CtlAsync("archive", "verify"))
+                .Errors.Should()
+                .Be($"using the archive {url} of KVCTL_ARCHIVE_URL\n");
+            (await _ctl.CtlAsync("doctor", "--interval=100ms")).Output.Should().NotContain("ArchiveStopped");
+        }
+
+        // The member does not tell its URL to a user other than root, as an earlier release tells it to nobody.
+        await _ctl.SucceedAsync("user", "add", "root:secret");
+        await _ctl.SucceedAsync("user", "add", "reader:secret");
+        await _ctl.SucceedAsync("auth", "enable");
+        _ctl.Variables["KVCTL_USER"] = "reader:secret";
+        (await _ctl.SucceedAsync("archive", "list")).Should().Contain(", current");
+        _ctl.Variables["KVCTL_ARCHIVE_URL"] = _ctl.Url;
+        (await RefusedAsync("archive", "verify")).Should().Contain($"has archived changes that {_ctl.Url} lacks");
+
+        await present.TerminateAsync();
+        File.Delete(snapshot);
+        var alone = await _ctl.CtlAsync(restore);
+        alone.ExitCode.Should().Be(0, alone.Errors);
+        alone.Errors.Should().Contain("no member answers");
+    }
+
+    private async Task<string> RefusedAsync(params string[] words)
+    {
+        var result = await _ctl.CtlAsync(words);
+        result.ExitCode.Should().Be(1, result.ToString());
+        return result.Errors;
     }
 
     /// <summary>Starts a cluster that archives `key` with its name as the value.</summary>

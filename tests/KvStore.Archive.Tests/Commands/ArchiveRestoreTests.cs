@@ -89,6 +89,10 @@ public sealed class ArchiveRestoreTests(ArchivingMember member) : IClassFixture<
             .Should()
             .Be("change \"cluster\"\n", "the cluster continues that history");
 
+        var exported = await member.CtlAsync("export", "--archive", url, "--endpoints", members[0].Endpoint);
+        exported.ExitCode.Should().Be(0, "a restore relates the two histories");
+        exported.Errors.Should().NotContain("warn");
+
         await clients[0].Kv.PutAsync("cluster", "mistake");
         string[] revert = ["archive", "revert", url, "--prefix", "cluster", "--endpoints", members[0].Endpoint];
         (await member.SucceedAsync([.. revert, "--to-revision", $"{answer.Header.Revision}"]))
@@ -201,7 +205,9 @@ public sealed class ArchiveRestoreTests(ArchivingMember member) : IClassFixture<
         {
             var result = await member.CtlAsync(["archive", "restore", "file://" + archive, .. flags]);
             (result.ExitCode, result.Output).Should().Be((1, ""));
-            result.Errors.Should().StartWith($"Error: {Path.GetRelativePath(archive, segments[^2])} {message}");
+            var lines = result.Errors.Split('\n');
+            lines[0].Should().Contain("the running cluster writes to another archive");
+            lines[1].Should().StartWith($"Error: {Path.GetRelativePath(archive, segments[^2])} {message}");
             Directory.GetFileSystemEntries(member.Folder.Path, $"target-{damage}*").Should().BeEmpty();
         }
 

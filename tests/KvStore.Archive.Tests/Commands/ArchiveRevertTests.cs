@@ -354,7 +354,7 @@ public sealed class ArchiveRevertTests(ArchivingMember member) : IClassFixture<A
         result
             .Errors.Should()
             .Match(
-                "Error: the cluster has history *, which does not continue history 00000000000000a1*--other-cluster*"
+                "*writes to another archive*\nError: the cluster has history *, which does not continue history 00000000000000a1*--other-cluster*"
             );
         (await member.SucceedAsync([.. revert, "--other-cluster"])).Should().Be("create \"whose\"\n");
     }

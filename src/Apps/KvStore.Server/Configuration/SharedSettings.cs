@@ -23,7 +23,7 @@ internal static class SharedSettings
         var compactsByRevision = maintenance.RetainedRevisions > 0;
         var retained = compactsByRevision ? Number(maintenance.RetainedRevisions) : Time(maintenance.RetainedTime);
         var archive = options.Archive;
-        var archivePlace = archive is null ? Presence(ArchiveUrlFlag) : WithoutFinalSlash(archive.Url.Text);
+        var archivePlace = archive is null ? Presence(ArchiveUrlFlag) : archive.Url.ReportedText;
         var signing = options.Auth.SigningFiles;
         return
         [
@@ -71,13 +71,6 @@ internal static class SharedSettings
             Row(flag, Presence(flag), settings.HasValue(flag) ? $"the file {settings.TextOf(flag)}" : "");
 
         string Presence(ServerFlag flag) => settings.HasValue(flag) ? "set" : "not set";
-    }
-
-    /// <summary>A URL names the same folder with and without a slash at the end of its path.</summary>
-    private static string WithoutFinalSlash(string url)
-    {
-        var path = url.Split('?')[0];
-        return path.TrimEnd('/') + url[path.Length..];
     }
 
     private static string NeedsOf(SigningFiles? signing)

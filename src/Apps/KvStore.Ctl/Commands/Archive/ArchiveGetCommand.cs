@@ -33,7 +33,7 @@ internal static class ArchiveGetCommand
         var printer = DecodingPrinter.ForGet(call);
         var isPrefix = call.Value(PrefixFlag);
         using var keys = new ArchivedKeys(call.Environment.SortSpace, mayStayInMemory: true);
-        var revision = await OpenedArchive.WithAsync(call, 2, archive =>
+        var revision = await OpenedArchive.WithAsync(call, 2, ArchiveUse.Look, archive =>
         {
             var wanted = GoText.ToBytes(call.Arguments[^1]);
             if (wanted.IsEmpty && !isPrefix)

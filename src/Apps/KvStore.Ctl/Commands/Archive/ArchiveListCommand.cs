@@ -22,7 +22,7 @@ internal static class ArchiveListCommand
     private static async Task RunAsync(Invocation call)
     {
         var isJson = call.WantsJson;
-        var histories = await OpenedArchive.WithAsync(call, 1, Read, needsKey: false);
+        var histories = await OpenedArchive.WithAsync(call, 1, ArchiveUse.List, Read);
         histories = [.. histories.OrderBy(static history => history.Spans.LastOrDefault()?.End.Time)];
         foreach (var hole in histories.SelectMany(static history => history.Holes))
             call.Errors.Write(
@@ -39,10 +39,11 @@ internal static class ArchiveListCommand
                 call.Output.Write(GoText.Of(string.Concat(Lines(history).Select(static line => line + "\n"))))
             );
 
-        List<ListedHistory> Read(OpenedArchive archive)
+        static List<ListedHistory> Read(OpenedArchive archive)
         {
             var wanted = archive.Wanted;
-            var current = RunningHistory.Find(call);
+            archive.Defaults.CheckAllHistories();
+            var current = archive.Defaults.CurrentHistory;
             return wanted.ConvertAll(history => Describe(archive.ReaderOf(history), current));
         }
     }

@@ -34,7 +34,13 @@ internal sealed class ArchiveLogCommand(Invocation call, bool isJson, List<ByteS
     {
         var command = new ArchiveLogCommand(call, call.WantsJson, ArchivedKeys.Prefixes(call.Line, PrefixFlag));
         // On a terminal, the progress line would mix with the output.
-        await OpenedArchive.WithAsync(call, 1, command.Print, showsProgress: !call.Environment.PrintsToTerminal);
+        await OpenedArchive.WithAsync(
+            call,
+            1,
+            ArchiveUse.Look,
+            command.Print,
+            showsProgress: !call.Environment.PrintsToTerminal
+        );
     }
 
     private bool Print(OpenedArchive archive)

@@ -16,7 +16,7 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
 {
     private const int PieceBytes = 1 << 20;
 
-    private readonly ArchiveReplay _replay = ReplayOf(archive);
+    private readonly ArchiveReplay _replay = archive.Replay(archive.Moment());
     private long _bump;
 
     private static Flag<string> BumpRevisionFlag =>
@@ -75,7 +75,7 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
             {
                 var replacement = new DataReplacement(call, target.Directories);
                 await Outcome.ReportAsync(call, () =>
-                    OpenedArchive.WithAsync(call, 1, archive =>
+                    OpenedArchive.WithAsync(call, 1, ArchiveUse.Restore, archive =>
                         new ArchiveRestoreCommand(call, archive, bump).Replace(replacement, plan)
                     )
                 );
@@ -86,7 +86,7 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
             restore = command => command.ToDirectory(plan, options);
         }
 
-        var (done, same) = await OpenedArchive.WithAsync(call, 1, archive =>
+        var (done, same) = await OpenedArchive.WithAsync(call, 1, ArchiveUse.Restore, archive =>
         {
             var command = new ArchiveRestoreCommand(call, archive, bump);
             return (restore(command), command.SameFlags());
@@ -97,16 +97,6 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
         call.Errors.Write("restore the other members with these flags, in place of a time or a revision:\n");
         call.Errors.Flush();
         call.Output.Write(same + "\n");
-    }
-
-    /// <summary>
-    /// A restore never takes the running cluster's history. The members that run meanwhile may be left over from the
-    /// old cluster, be restored already, or have founded an empty cluster after the loss.
-    /// </summary>
-    private static ArchiveReplay ReplayOf(OpenedArchive archive)
-    {
-        archive.DefaultHistory = static () => null;
-        return archive.Replay(archive.Moment());
     }
 
     private static long? GivenBump(ParseResult flags)

@@ -87,7 +87,7 @@ internal sealed class ArchiveRevertCommand(Invocation call, ValueDisplay? displa
             throw CtlException.BadArguments("--decode needs --dry-run");
         call.WaitAtBusyMembers();
         using var then = new ArchivedKeys(call.Environment.SortSpace, mayStayInMemory: true);
-        var (at, isAfterEnd) = await OpenedArchive.WithAsync(call, 1, archive =>
+        var (at, isAfterEnd) = await OpenedArchive.WithAsync(call, 1, ArchiveUse.Revert, archive =>
         {
             var replay = RevertSource.Find(call, archive);
             then.Read(replay, key => ArchivedKeys.HasPrefix(key, prefixes), static _ => { });

@@ -22,12 +22,7 @@ internal static class ArchiveVerifyCommand
     private static async Task RunAsync(Invocation call)
     {
         var isJson = call.WantsJson;
-        var results = await OpenedArchive.WithAsync(call, 1, static archive => archive.Wanted.ConvertAll(history =>
-            {
-                var reader = archive.ReaderOf(history);
-                archive.ShowProgress(reader, reader.StoredBytes);
-                return (Name: ArchiveNames.Folder(history), reader.StoredBytes, Found: ArchiveVerification.Of(reader));
-            }));
+        var results = await OpenedArchive.WithAsync(call, 1, ArchiveUse.Verify, Verify);
         foreach (var (name, bytes, found) in results)
         {
             foreach (var stranger in found.Strangers)
@@ -70,5 +65,16 @@ internal static class ArchiveVerifyCommand
             throw CtlException.Failure(
                 $"not all moments of history {string.Join(", ", faulty.Select(static result => result.Name))} can be restored"
             );
+    }
+
+    private static List<(string Name, long StoredBytes, ArchiveVerification Found)> Verify(OpenedArchive archive)
+    {
+        archive.Defaults.CheckAllHistories();
+        return archive.Wanted.ConvertAll(history =>
+        {
+            var reader = archive.ReaderOf(history);
+            archive.ShowProgress(reader, reader.StoredBytes);
+            return (ArchiveNames.Folder(history), reader.StoredBytes, ArchiveVerification.Of(reader));
+        });
     }
 }

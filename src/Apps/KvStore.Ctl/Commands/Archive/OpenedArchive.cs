@@ -21,17 +21,19 @@ internal sealed class OpenedArchive : IDisposable
     private ulong? _chosen;
     private volatile Func<string> _progress = static () => "listing the archive";
 
-    private OpenedArchive(Invocation call, string url, bool needsKey)
+    private OpenedArchive(Invocation call, (string Text, bool IsDefault) url, ArchiveUse use)
     {
         _call = call;
-        Url = Read("invalid archive URL", () => ArchiveUrl.Parse(GoText.ToSecret(url)));
+        Url = Read("invalid archive URL", () => ArchiveUrl.Parse(GoText.ToSecret(url.Text)));
+        // An empty --archive-key-file switches the variable off.
         if (call.IsGiven(KeyFileFlag))
-            _keys = ReadKeys(KeyFileFlag.Name, call.Value(KeyFileFlag));
-        else if (needsKey && ArchiveVariables.KeyFileOf(call, url) is { } path)
+            _keys = call.Value(KeyFileFlag) is [_, ..] given ? ReadKeys(KeyFileFlag.Name, given) : ArchiveKeys.None;
+        else if (use != ArchiveUse.List && ArchiveVariables.KeyFileOf(call, Url) is { } path)
             _keys = ReadKeys(ArchiveVariables.KeyFile, path);
         else
             _keys = ArchiveKeys.None;
-        DefaultHistory = AnnounceRunningHistory;
+        Defaults = new ArchiveDefaults(call, this, use, url.IsDefault);
+        DefaultHistory = () => Defaults.UsualHistory;
         _store = new ReadAheadStore(Url.Open(), call.Stopping);
     }
 
@@ -58,14 +60,15 @@ internal sealed class OpenedArchive : IDisposable
 
     public ArchiveUrl Url { get; }
 
+    public ArchiveDefaults Defaults { get; }
+
     public List<ulong> Histories =>
         _histories ??= ArchiveNames.Histories(_store).FindAll(Existed) is [_, ..] found
             ? found
             : throw new ArchiveException($"{Url} has no archive");
 
     /// <summary>
-    /// Names the history (timeline) to use if the archive has several and --history is not given, or returns null. By
-    /// default, it asks the running cluster.
+    /// Names the history (timeline) to use if the archive has several and --history is not given, or returns null.
     /// </summary>
     public Func<string?> DefaultHistory { private get; set; }
 
@@ -88,7 +91,7 @@ internal sealed class OpenedArchive : IDisposable
     /// <summary>
     /// The reader of the selected or default history (timeline). Without either, it throws: the operator must choose.
     /// </summary>
-    public ArchiveReader Reader => ReaderOf(_chosen ??= ChooseHistory());
+    public ArchiveReader Reader => ReaderOf(_chosen ??= Defaults.ChooseHistory(DefaultHistory()));
 
     /// <summary>
     /// Runs a command of the group `archive`, which has this many arguments with the URL. A variable may stand in for
@@ -97,9 +100,9 @@ internal sealed class OpenedArchive : IDisposable
     public static Task<T> WithAsync<T>(
         Invocation call,
         int arguments,
+        ArchiveUse use,
         Func<OpenedArchive, T> work,
-        bool showsProgress = true,
-        bool needsKey = true
+        bool showsProgress = true
     )
     {
         var url = ArchiveVariables.UrlOf(call, arguments - 1)
@@ -107,7 +110,7 @@ internal sealed class OpenedArchive : IDisposable
                 $"archive {call.Command.Name} command needs {call.Command.Syntax} as its arguments; "
                     + $"without <url>, set {ArchiveVariables.Url}"
             );
-        return WithAsync(call, url, work, showsProgress, needsKey);
+        return WithAsync(call, url, use, work, showsProgress);
     }
 
     /// <summary>
@@ -116,17 +119,21 @@ internal sealed class OpenedArchive : IDisposable
     /// </summary>
     public static async Task<T> WithAsync<T>(
         Invocation call,
-        string url,
+        (string Text, bool IsDefault) url,
+        ArchiveUse use,
         Func<OpenedArchive, T> work,
-        bool showsProgress,
-        bool needsKey = true
+        bool showsProgress
     )
     {
-        using var archive = new OpenedArchive(call, url, needsKey);
+        using var archive = new OpenedArchive(call, url, use);
         try
         {
             var working = Task.Factory.StartNew(
-                () => work(archive),
+                () =>
+                {
+                    archive.Defaults.CheckUrl();
+                    return work(archive);
+                },
                 call.Stopping,
                 TaskCreationOptions.LongRunning,
                 TaskScheduler.Default
@@ -256,32 +263,12 @@ internal sealed class OpenedArchive : IDisposable
         _store.Dispose();
     }
 
-    private ulong ChooseHistory()
-    {
-        if (Wanted is [var only])
-            return only;
-        var usual = DefaultHistory();
-        return Histories.FindAll(known => ArchiveNames.Folder(known) == usual) is [var found]
-            ? found
-            : throw new ArchiveException(
-                $"{Url} has several histories: {Names(Histories)}; choose one with --history (`kvctl archive list` shows their times)"
-            );
-    }
-
-    private string? AnnounceRunningHistory()
-    {
-        var running = RunningHistory.Find(_call);
-        if (Histories.Exists(known => ArchiveNames.Folder(known) == running))
-            _call.Errors.Write($"using history {running} of the running cluster\n");
-        return running;
-    }
+    public static string Names(List<ulong> histories) => string.Join(", ", histories.Select(ArchiveNames.Folder));
 
     /// <summary>
     /// A bucket as of an earlier time also lists the folders that were made later, or emptied earlier. False for those.
     /// </summary>
     private bool Existed(ulong history) => Url.AsOf is null || ReaderOf(history).StoredBytes > 0;
-
-    private static string Names(List<ulong> histories) => string.Join(", ", histories.Select(ArchiveNames.Folder));
 
     private static ArchiveKeys ReadKeys(string source, string path) =>
         Read($"invalid {source} {GoText.Quote(path)}", () =>

@@ -89,7 +89,7 @@ internal sealed class Examination(Invocation call, KvClientOptions options) : ID
         return Facts() with
         {
             OwnCertificates = [.. OwnCertificates(call.ClientOptions.Tls)],
-            ExpectsArchive = call.Environment.Variables.GetValueOrDefault(ArchiveVariables.Url, "") != "",
+            ExpectedArchive = ArchiveVariables.DefaultUrl(call),
         };
     }
 

@@ -21,8 +21,8 @@ internal sealed record ExaminedCluster(
     /// </summary>
     public IReadOnlyList<MemberReading> Compared { get; init; } = [];
 
-    /// <summary>Whether kvctl's environment names an archive.</summary>
-    public bool ExpectsArchive { get; init; }
+    /// <summary>The URL of the archive that kvctl's environment names, or null.</summary>
+    public string? ExpectedArchive { get; init; }
 
     public Prescriptions Advice => new(this);
 

@@ -110,8 +110,8 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
         long revision;
         if (call.IsGiven(ArchiveFlag))
         {
-            var url = call.Value(ArchiveFlag);
-            revision = await OpenedArchive.WithAsync(call, url, FromArchive, showsProgress);
+            var url = (call.Value(ArchiveFlag), IsDefault: false);
+            revision = await OpenedArchive.WithAsync(call, url, ArchiveUse.Export, FromArchive, showsProgress);
         }
         else if (call.IsGiven(SnapshotRange.FileFlag))
         {

@@ -1,10 +1,13 @@
+using KvStore.Archive.Stores;
+using KvStore.Protocol.Etcd;
+
 namespace KvStore.Ctl;
 
 /// <summary>Checks that the members agree on the settings that all need alike, and still write their archive.</summary>
 internal static class SettingsChecks
 {
     public static IEnumerable<Symptom> Of(ExaminedCluster cluster) =>
-        new[] { OfDifferences(cluster), OfStoppedArchive(cluster) }.OfType<Symptom>();
+        new[] { OfDifferences(cluster), OfStoppedArchive(cluster), OfMovedArchive(cluster) }.OfType<Symptom>();
 
     public static IEnumerable<(string What, string Why)> Unchecked(ExaminedCluster cluster, MemberReading reading)
     {
@@ -48,18 +51,39 @@ internal static class SettingsChecks
         if (answered.Count == 0 || answered.Exists(static reading => reading.Status!.Archive is not null))
             return null;
         var former = answered.Where(static reading => reading.Status!.HadArchive).Select(cluster.NameOf).ToList();
-        if (!cluster.ExpectsArchive && former.Count == 0)
+        var isExpected = cluster.ExpectedArchive is not null;
+        if (!isExpected && former.Count == 0)
             return null;
-        var evidence = cluster.ExpectsArchive
+        var evidence = isExpected
             ? $"{ArchiveVariables.Url} names one"
             : $"{string.Join(", ", former)} had one before the last start";
-        var ifMeant = cluster.ExpectsArchive ? $"unset {ArchiveVariables.Url}" : "ignore this until the next restart";
+        var ifMeant = isExpected ? $"unset {ArchiveVariables.Url}" : "ignore this until the next restart";
         return new(
             Ailment.ArchiveStopped,
-            cluster.ExpectsArchive ? Severity.Warning : Severity.Notice,
+            isExpected ? Severity.Warning : Severity.Notice,
             Member: null,
             $"No member that answers writes an archive, but {evidence}.",
             $"If that is meant, {ifMeant}. Otherwise {cluster.Advice.StartArchive}"
+        );
+    }
+
+    /// <summary>Only a notice if both URLs may name one archive, because doctor does not read the archive.</summary>
+    private static Symptom? OfMovedArchive(ExaminedCluster cluster)
+    {
+        if (ArchiveUrl.TryParse(cluster.ExpectedArchive ?? "") is not { } expected)
+            return null;
+        var statuses = cluster.Readings.Select(static reading => reading.Status).OfType<StatusResponse>();
+        var (match, written) = RunningArchive.Of(statuses).Compare(expected);
+        if (match == PlaceMatch.Same || written is null)
+            return null;
+        var ifSame =
+            match == PlaceMatch.Unknown ? "Ignore this if `kvctl archive verify` passes. Otherwise correct" : "Correct";
+        return new(
+            Ailment.ArchiveStopped,
+            match == PlaceMatch.Other ? Severity.Warning : Severity.Notice,
+            Member: null,
+            $"{ArchiveVariables.Url} names {expected}, but a member writes to {written}.",
+            $"{ifSame} that variable, also in the cluster's kvctl.env and settings.env."
         );
     }
 }
