@@ -57,18 +57,49 @@ public sealed class ClusterFolderTests : IDisposable
     [Fact]
     public async Task KvctlEnv_NamesTheArchiveOfTheSettings_AndKeepsAddedLines()
     {
-        const string Show = ". cluster/kvctl.env; printenv KVCTL_ARCHIVE_URL KVCTL_ARCHIVE_KEY_FILE";
+        const string Show =
+            "export KVCTL_ARCHIVE_{URL,KEY_FILE}=other; . cluster/kvctl.env; env | sed -n 's/^KVCTL_ARCHIVE_//p' | sort";
+        await _machine.InFolderAsync(_three);
+        (await _machine.ShellAsync(Show)).Should().BeEmpty("nothing stays of another cluster");
+
         await _machine.ShellAsync(
-            "mkdir cluster; printf '%s\\n' 'ETCD_ARCHIVE_URL=s3://b/p?region=r&path-style=false' ETCD_ARCHIVE_KEY_FILE=/k > cluster/settings.env"
+            "printf '%s\\n' 'ETCD_ARCHIVE_URL=s3://b/p?region=r&path-style=false' ETCD_ARCHIVE_KEY_FILE=$PWD/k > cluster/settings.env"
         );
         await _machine.InFolderAsync(_three);
-        (await _machine.ShellAsync(Show)).Should().Be("s3://b/p?region=r&path-style=false\n/k\n");
+        (await _machine.ShellAsync(Show))
+            .Should()
+            .Be("URL=s3://b/p?region=r&path-style=false\n", "this machine lacks the key");
+        (await _machine.ShellAsync($"touch k; {Show}")).Should().StartWith($"KEY_FILE={_machine.PathOf("k")}\n");
 
         await _machine.ShellAsync(
             "echo export KVCTL_ARCHIVE_KEY_FILE=/own >> cluster/kvctl.env; sed -i s,b/p,b/q, cluster/settings.env"
         );
         await _machine.ChangesOnceAsync(In("cluster", "remove", "member3", "--offline"));
-        (await _machine.ShellAsync(Show)).Should().Be("s3://b/q?region=r&path-style=false\n/own\n");
+        (await _machine.ShellAsync(Show)).Should().Be("KEY_FILE=/own\nURL=s3://b/q?region=r&path-style=false\n");
+    }
+
+    [Theory]
+    [InlineData("ETCD_INITIAL_CLUSTER_STATE=new")]
+    [InlineData("ETCD_INITIAL_CLUSTER=member1=https://10.0.0.1:2380")]
+    [InlineData("ETCD_INITIAL_ADVERTISE_PEER_URLS=https://10.0.0.1:2380")]
+    [InlineData("ETCD_ADVERTISE_CLIENT_URLS=https://10.0.0.1:2379")]
+    [InlineData("ETCD_FORCE_NEW_CLUSTER=true")]
+    [InlineData("ETCD_LISTEN_CLIENT_URLS=https://127.0.0.1:2379,https://10.0.0.1:2379")]
+    [InlineData("ETCD_PEER_CERT_FILE=/etc/kvstore/certs/member1.crt")]
+    public async Task SharedFile_GivesNoMemberWhatBelongsToAnother(string line)
+    {
+        string[] forAll = ["ETCD_LISTEN_METRICS_URLS=http://127.0.0.1:2381", "ETCD_CERT_FILE=/etc/ssl/company.crt"];
+        await _machine.InFolderAsync(_three);
+        await File.WriteAllLinesAsync(PathOf("settings.env"), [line, .. forAll]);
+
+        var added = await _machine.AttemptAsync(In("cluster", "add", "member4=10.0.0.4", "--offline"));
+
+        added
+            .Errors.Should()
+            .Contain($"{line.Split('=')[0]} belongs to a single member")
+            .And.Contain("belongs to", Exactly.Once());
+        var settings = Member("member4").Settings.Select(static setting => $"{setting.Key}={setting.Value}");
+        settings.Should().NotContain(line).And.Contain([.. forAll, "ETCD_INITIAL_CLUSTER_STATE=existing"]);
     }
 
     [Fact]

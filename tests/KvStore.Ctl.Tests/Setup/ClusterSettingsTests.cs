@@ -152,6 +152,27 @@ public sealed class ClusterSettingsTests : IDisposable
     }
 
     [Fact]
+    public async Task Add_TakesTheMembersSpellingOfTheArchive_AndSaysWhatKvctlEnvNeeds()
+    {
+        var url = "file://" + _machine.PathOf("archive");
+        var keyFile = _machine.PathOf("archive.key");
+        await File.WriteAllTextAsync(keyFile, new string('7', 64));
+        await CreateAsync("");
+        await ConfigureAsync("a", $"{Archive}={url}", $"ETCD_ARCHIVE_KEY_FILE={keyFile}", $"{Retention}=1h");
+        await _machine.StartAsync("a");
+        File.Delete(keyFile);
+        Edit(Archive, url + "/");
+        Edit(Retention, "1");
+        await _machine.ShellAsync("echo export KVCTL_ARCHIVE_URL=file:///former >> cluster/kvctl.env");
+
+        var added = await _machine.AttemptAsync(Add("b"));
+
+        added.ExitCode.Should().Be(0, added.Errors);
+        added.Errors.Should().ContainAll("overrides KVCTL_ARCHIVE_URL", "export KVCTL_ARCHIVE_KEY_FILE at the end of");
+        EnvironmentFile.Read(FolderFile).Values.Should().Contain(Archive, url).And.Contain(Retention, "1");
+    }
+
+    [Fact]
     public async Task Add_Offline_SaysThatNoMemberWasAsked()
     {
         await _machine.InFolderAsync("cluster", "create", _machine.Address("a"));

@@ -1,7 +1,6 @@
 using System.Security.Cryptography;
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using KvStore.Platform.Linux;
 
 namespace KvStore.Ctl;
 
@@ -14,8 +13,6 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
     public const string FileName = "cluster.json";
 
     public const string OwnSettings = "settings.env";
-
-    private const string ShellFile = "kvctl.env";
 
     /// <summary>
     /// The settings in settings.env when the members last agreed with that file. They tell a line that the members have
@@ -79,7 +76,7 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
         if (record is null)
             return;
         folder.Set(FileName, record.ToText());
-        folder.Set(ShellFile, record.ShellSettings(folder));
+        folder.Set(ShellFile.Name, ShellFile.TextOf(folder, record.Members));
     }
 
     /// <summary>
@@ -129,7 +126,7 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
         Members[at] = Members[at] with { IsReadReplica = isReadReplica };
     }
 
-    private static string ListOf(IEnumerable<RecordedMember> members) =>
+    public static string ListOf(IEnumerable<RecordedMember> members) =>
         string.Join(',', members.SelectMany(static member => member.PeerUrls.Select(url => $"{member.Name}={url}")));
 
     private static JsonObject JsonOf(RecordedMember member)
@@ -149,7 +146,10 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
     private static List<MemberFile> MemberFiles(ClusterFolder folder, FolderAuthority authority, ClusterRecord? record)
     {
         var bundle = authority.Required(FolderAuthority.Bundle);
-        var own = ReadOwnSettings(folder);
+        var shared = FolderSettings
+            .Read(folder)
+            .OrderBy(static setting => setting.Key, StringComparer.Ordinal)
+            .ToList();
         return authority
             .Holders.FindAll(name => Certificates.Serves(authority.Find(name)!))
             .ConvertAll(name =>
@@ -158,8 +158,12 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
                     record?.Members.Find(member => member.Name == name)?.Settings ?? [],
                     StringComparer.Ordinal
                 );
-                foreach (var (variable, value) in settings.Count > 0 ? own : [])
-                    settings[variable] = value;
+                foreach (var (variable, value) in settings.Count > 0 ? shared : [])
+                {
+                    if (!MemberOwnSettings.IsWithheld(variable, value, name, record!.Members))
+                        settings[variable] = value;
+                }
+
                 return new MemberFile(
                     name,
                     settings,
@@ -170,76 +174,12 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
             });
     }
 
-    private static List<KeyValuePair<string, string>> ReadOwnSettings(ClusterFolder folder)
-    {
-        var file = new EnvironmentFile(folder.Read(OwnSettings) ?? "");
-        if (file.Problems is [var problem, ..])
-            throw Outcome.Refusal($"{folder.ShownOf(OwnSettings)}: {problem}");
-        return file.Values.ContainsKey("ETCD_NAME")
-            ? throw Outcome.Refusal(
-                $"{folder.ShownOf(OwnSettings)} is for all members; remove ETCD_NAME and the settings of single members"
-            )
-            : [.. file.Values.OrderBy(static setting => setting.Key, StringComparer.Ordinal)];
-    }
-
     private string ToText()
     {
         var json = new JsonObject { ["token"] = Token, ["members"] = new JsonArray([.. Members.Select(JsonOf)]) };
         if (AgreedSettings.Count > 0)
             json["settings"] = FolderJson.Of(AgreedSettings);
         return FolderJson.Write(json);
-    }
-
-    private string ShellSettings(ClusterFolder folder)
-    {
-        static string Quoted(string text) => $"'{text.Replace("'", @"'\''", StringComparison.Ordinal)}'";
-
-        // INITIAL_CLUSTER and READ_REPLICAS are for a restore. If all voters are lost, the replicas take their place.
-        var hasVoter = Members.Exists(static member => !member.IsReadReplica);
-        var replicas = Members.FindAll(member => member.IsReadReplica && hasVoter);
-        var settings = ReadOwnSettings(folder);
-        string Export(string variable, string setting) =>
-            settings.Find(own => own.Key == setting).Value is [_, ..] value
-                ? $"export {variable}={Quoted(value)}\n"
-                : "";
-
-        var archive =
-            Export(ArchiveVariables.Url, "ETCD_ARCHIVE_URL")
-            + Export(ArchiveVariables.KeyFile, "ETCD_ARCHIVE_KEY_FILE");
-        return $"""
-            # Load this file in a shell to use kvctl with all rights. kvctl rewrites it, but keeps lines that you append.
-            export KVCTL_ENDPOINTS={Quoted(string.Join(',', Members.SelectMany(static member => member.ClientUrls)))}
-            export KVCTL_CACERT={Quoted(folder.PathOf(FolderAuthority.Bundle))}
-            export KVCTL_CERT={Quoted(folder.PathOf("root.crt"))}
-            export KVCTL_KEY={Quoted(folder.PathOf("root.key"))}
-            {archive}INITIAL_CLUSTER={Quoted(ListOf(Members.Except(replicas)))}
-            READ_REPLICAS={Quoted(ListOf(replicas))}
-            {AddedLines(folder)}
-            """;
-    }
-
-    /// <summary>The text that the administrator has put after the generated lines of kvctl.env.</summary>
-    private static string AddedLines(ClusterFolder folder)
-    {
-        string[] lines;
-        try
-        {
-            lines = (folder.Read(ShellFile) ?? "").Split('\n');
-        }
-        catch (IOException)
-        {
-            // A damaged file is written anew.
-            return "";
-        }
-
-        var added = lines
-            .SkipWhile(static line => !line.StartsWith("INITIAL_CLUSTER=", StringComparison.Ordinal))
-            .Skip(1);
-        // The files of early releases lack the line READ_REPLICAS.
-        return string.Join(
-            '\n',
-            added.SkipWhile(static line => line.StartsWith("READ_REPLICAS=", StringComparison.Ordinal))
-        );
     }
 }
 

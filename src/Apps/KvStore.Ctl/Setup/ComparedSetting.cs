@@ -1,5 +1,4 @@
 using KvStore.Platform.Linux;
-using KvStore.Primitives;
 using KvStore.Protocol.Settings;
 
 namespace KvStore.Ctl;
@@ -24,7 +23,7 @@ internal sealed class ComparedSetting
     public string Variable => Common.Variable;
 
     /// <summary>False if no member has set a value, even if their releases have different defaults.</summary>
-    public bool Differs => Common.IsSet && _values.Exists(value => value.Setting.Effect != Common.Effect);
+    public bool Differs => Common.IsSet && _values.Exists(value => !SettingSpelling.AreAlike(value.Setting, Common));
 
     /// <summary>True if the members agree on a value that is not the default, and show it.</summary>
     public bool CanBeCopied => Common.IsSet && !Differs && !IsHidden(Common);
@@ -56,10 +55,12 @@ internal sealed class ComparedSetting
     {
         if (written.Length == 0)
             return !Common.IsSet;
-        return IsHidden(Common)
-            || IsSame(written, Common.Effect)
-            || _values.Exists(value => IsSame(written, value.Setting.Value));
+        return IsHidden(Common) || _values.Exists(value => SettingSpelling.Means(written, value.Setting));
     }
+
+    /// <summary>Whether a member has the value in this very spelling, or hides its value.</summary>
+    public bool HasSpelling(string written) =>
+        IsHidden(Common) || _values.Exists(value => value.Setting.Value == written);
 
     /// <summary>An earlier release says that it has an archive, but not the archive's URL.</summary>
     private static bool IsHidden(SharedSetting setting) => setting is { IsSet: true, Value: "" };
@@ -71,17 +72,4 @@ internal sealed class ComparedSetting
 
     private static bool IsLine(SharedSetting setting) =>
         EnvironmentFile.IsName(setting.Variable) && !setting.Value.Any(char.IsControl);
-
-    private bool IsSame(string one, string other)
-    {
-        if (one == other)
-            return true;
-        if (Variable.EndsWith("_BYTES", StringComparison.Ordinal))
-            return ByteSizes.TryParse(one, out var bytes, out _)
-                && ByteSizes.TryParse(other, out var otherBytes, out _)
-                && bytes == otherBytes;
-        return GoDuration.TryParse(one, out var time)
-            && GoDuration.TryParse(other, out var otherTime)
-            && time == otherTime;
-    }
 }

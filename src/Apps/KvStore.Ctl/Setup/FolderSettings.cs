@@ -11,6 +11,19 @@ internal static class FolderSettings
 {
     private const string FileName = ClusterRecord.OwnSettings;
 
+    /// <summary>The file's settings. Throws if it is malformed, or is the file of a single member.</summary>
+    public static IReadOnlyDictionary<string, string> Read(ClusterFolder folder)
+    {
+        var file = FileOf(folder);
+        if (file.Problems is [var problem, ..])
+            throw Outcome.Refusal($"{folder.ShownOf(FileName)}: {problem}");
+        return file.Values.ContainsKey("ETCD_NAME")
+            ? throw Outcome.Refusal(
+                $"{folder.ShownOf(FileName)} is for all members; remove ETCD_NAME and the settings of single members"
+            )
+            : file.Values;
+    }
+
     /// <summary>Records that the members agree with the file as it is now. Credentials are left out.</summary>
     public static void NoteAgreement(ClusterFolder folder, ClusterRecord record)
     {
@@ -34,6 +47,8 @@ internal static class FolderSettings
                 $"Correct {folder.ShownOf(FileName)}, or the members with \"kvctl member configure\". "
                     + $"To give the new member only what that file has, add {RunningSettings.OwnSettings.Name}"
             );
+        // Members recognize each other's archive by the text of its URL, so a new member gets their spelling.
+        differing.AddRange(running.All.Except(differing).Where(IsRespelledUrl).ToList());
         foreach (var setting in differing)
             file = file.With(setting.Variable, setting.Common.Value);
         if (differing.Count > 0)
@@ -44,6 +59,10 @@ internal static class FolderSettings
         string? Written(ComparedSetting setting) => file.Values.GetValueOrDefault(setting.Variable);
 
         bool Agrees(ComparedSetting setting) => !setting.Differs && setting.Accepts(Written(setting)?.Trim() ?? "");
+
+        bool IsRespelledUrl(ComparedSetting setting) =>
+            setting is { Variable: SettingsReport.ArchiveVariable, CanBeCopied: true }
+            && !setting.HasSpelling(Written(setting)?.Trim() ?? "");
 
         bool IsOutdated(ComparedSetting setting) =>
             setting.CanBeCopied
@@ -61,10 +80,32 @@ internal static class FolderSettings
             };
     }
 
-    public static void Report(Invocation call, ClusterFolder folder, IEnumerable<ComparedSetting> copied)
+    public static void Report(Invocation call, ClusterFolder folder, List<ComparedSetting> copied)
     {
         foreach (var line in copied.Select(static setting => $"{setting.Variable}={setting.Common.Value}"))
             call.Errors.Write(GoText.Of($"{folder.ShownOf(FileName)} takes over {line} from the running members\n"));
+        foreach (var warning in ShellFile.Warnings(folder, copied))
+            call.Errors.Write(GoText.Of($"warning: {warning}\n"));
+    }
+
+    /// <summary>Names the lines that a member's file leaves out.</summary>
+    public static void WarnOfWithheld(Invocation call, ClusterFolder folder, ClusterRecord record)
+    {
+        foreach (var (variable, value) in Read(folder))
+        {
+            var spared = record.Members.FindAll(member =>
+                MemberOwnSettings.IsWithheld(variable, value, member.Name, record.Members)
+            );
+            if (spared.Count == 0)
+                continue;
+            var names = string.Join(", ", spared.Select(static member => member.Name));
+            call.Errors.Write(
+                GoText.Of(
+                    $"warning: {folder.ShownOf(FileName)}: {variable} belongs to a single member, and is ignored for {names}; "
+                        + "delete that line, and use \"kvctl member configure\" if a member needs it\n"
+                )
+            );
+        }
     }
 
     public static void WarnOfOffline(Invocation call, ClusterFolder folder) =>

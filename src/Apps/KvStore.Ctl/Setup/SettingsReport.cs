@@ -14,7 +14,7 @@ internal sealed record SettingsReport(string Member, IReadOnlyList<SharedSetting
 {
     public const string ArchiveVariable = "ETCD_ARCHIVE_URL";
 
-    private const string QuotaVariable = "ETCD_QUOTA_BACKEND_BYTES";
+    public const string QuotaVariable = "ETCD_QUOTA_BACKEND_BYTES";
 
     /// <summary><paramref name="quotaBytes"/> is zero if it is not known, and negative if there is no quota.</summary>
     public static SettingsReport Of(string member, StatusResponse status, long quotaBytes)

@@ -1,4 +1,5 @@
 using System.Globalization;
+using KvStore.Platform.Linux;
 using KvStore.Primitives;
 using YamlDotNet.Core;
 

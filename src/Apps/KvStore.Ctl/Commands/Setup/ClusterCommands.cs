@@ -126,6 +126,7 @@ internal static class ClusterCommands
                 )
             );
         WarnOfSettings(call, folder);
+        FolderSettings.WarnOfWithheld(call, folder, record);
         var outcome = folder.Commit($"{folder.Shown} has the files of these members");
         const string Next =
             "; next, copy each NAME.member to its machine, and run \"kvctl member install NAME.member\" there";
@@ -241,6 +242,7 @@ internal static class ClusterCommands
         if (isToStart && running is not null)
             record.Clear(member.Name, running.Unset);
         FolderSettings.Report(call, folder, copied);
+        FolderSettings.WarnOfWithheld(call, folder, record);
         running?.Warn(call);
         if (isToStart && followsMembers && isOffline)
             FolderSettings.WarnOfOffline(call, folder);

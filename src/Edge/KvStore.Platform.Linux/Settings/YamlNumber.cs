@@ -1,12 +1,12 @@
 using System.Globalization;
 
-namespace KvStore.Server;
+namespace KvStore.Platform.Linux;
 
 /// <summary>
 /// Reads whole numbers in the forms that etcd accepts: 1_000, 0x3e8, 0o1750, 0b11 and +5. Also 1e3 and 1000.0, which
 /// some programs write.
 /// </summary>
-internal static class YamlNumber
+public static class YamlNumber
 {
     private const NumberStyles Decimal =
         NumberStyles.AllowLeadingSign | NumberStyles.AllowDecimalPoint | NumberStyles.AllowExponent;
