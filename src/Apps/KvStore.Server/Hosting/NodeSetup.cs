@@ -34,7 +34,12 @@ internal static class NodeSetup
                 {
                     Written = metrics.OnStoreWritten,
                     Flushed = metrics.OnStoreFlushed,
-                    Merged = merge => LogMerge(logger, merge),
+                    Merged = merge =>
+                    {
+                        LogMerge(logger, merge);
+                        if (merge.Problem is null)
+                            parts.WarmUp.NoteDefragmented();
+                    },
                     Cleaned = cleaning =>
                     {
                         metrics.Cleanings.Add(cleaning.Result);

@@ -5,8 +5,9 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// Loads the store's files into the page cache while the member serves: after a start, and again when lists show that
-/// the system has evicted them. Each value of a list would otherwise cost one random read of the disk. Any thread.
+/// Loads the store's files into the page cache while the member serves: after a start, a snapshot or a
+/// defragmentation, and again when lists show that the system has evicted them. Each value of a list would otherwise
+/// cost one random read of the disk. Any thread.
 /// </summary>
 internal sealed class StoreWarmUp(MemoryBudget budget, ILogger logger)
 {
@@ -26,7 +27,10 @@ internal sealed class StoreWarmUp(MemoryBudget budget, ILogger logger)
 
     private static readonly TimeSpan _pauseMax = TimeSpan.FromHours(1);
 
-    private volatile TaskCompletionSource _due = new();
+    /// <summary>How often an idle warm-up looks for a reason to load. The look makes no system call.</summary>
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromSeconds(1);
+
+    private volatile TaskCompletionSource _defragmented = new();
     private long _diskReads;
 
     public void Start(JobSupervisor jobs, Func<string> directory, CancellationToken stop)
@@ -39,11 +43,10 @@ internal sealed class StoreWarmUp(MemoryBudget budget, ILogger logger)
     }
 
     /// <summary>Counts a read of a list that the page cache could not serve.</summary>
-    public void NoteDiskRead()
-    {
-        if (Interlocked.Increment(ref _diskReads) >= DiskReadsPerLoading)
-            _due.TrySetResult();
-    }
+    public void NoteDiskRead() => Interlocked.Increment(ref _diskReads);
+
+    /// <summary>A defragmentation leaves files without dead values as they are, cached or not.</summary>
+    public void NoteDefragmented() => _defragmented.TrySetResult();
 
     /// <summary>How much of the files to load. A quarter of the unused memory is left for the member to grow.</summary>
     internal static long BytesToLoad(long fileBytes, long unusedBudgetBytes, long availableBytes, bool isFirst)
@@ -81,25 +84,37 @@ internal sealed class StoreWarmUp(MemoryBudget budget, ILogger logger)
     {
         try
         {
-            var vainPause = TimeSpan.Zero;
-            for (var isFirst = true; ; isFirst = false)
-            {
-                var started = Stopwatch.GetTimestamp();
-                LoadStore(directory(), isFirst, stop);
-                // The disk reads during a loading are no reason for another one.
-                Interlocked.Exchange(ref _diskReads, 0);
-                _due = new TaskCompletionSource();
-
-                var pause = PauseAfter(Stopwatch.GetElapsedTime(started), vainPause);
-                Task.Delay(pause, stop).Wait(stop);
-                var pauseEnded = Stopwatch.GetTimestamp();
-                _due.Task.Wait(stop);
-                vainPause = VainPause(pause, Stopwatch.GetElapsedTime(pauseEnded));
-            }
+            while (true)
+                KeepWarm(directory, stop);
         }
         catch (OperationCanceledException)
         {
             // The member stops.
+        }
+    }
+
+    /// <summary>Loads the present store, and loads it again when that is due. Returns once the store is a new one.</summary>
+    private void KeepWarm(Func<string> directory, CancellationToken stop)
+    {
+        _defragmented = new TaskCompletionSource();
+        var store = directory();
+        var vainPause = TimeSpan.Zero;
+        for (var isFirst = true; ; isFirst = false)
+        {
+            var started = Stopwatch.GetTimestamp();
+            LoadStore(store, isFirst, stop);
+            // The disk reads during a loading are no reason for another one.
+            Interlocked.Exchange(ref _diskReads, 0);
+
+            var pause = PauseAfter(Stopwatch.GetElapsedTime(started), vainPause);
+            var loaded = Stopwatch.GetTimestamp();
+            while (Stopwatch.GetElapsedTime(loaded) < pause || Interlocked.Read(ref _diskReads) < DiskReadsPerLoading)
+            {
+                if (_defragmented.Task.Wait(_pollInterval, stop) || directory() != store)
+                    return;
+            }
+
+            vainPause = VainPause(pause, untilDue: Stopwatch.GetElapsedTime(loaded) - pause);
         }
     }
 
