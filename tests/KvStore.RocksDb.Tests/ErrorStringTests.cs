@@ -4,7 +4,7 @@ namespace KvStore.RocksDb.Tests;
 
 public sealed class ErrorStringTests
 {
-    /// <summary>The error texts were captured from librocksdb 7.8.3.</summary>
+    /// <summary>The error texts have the forms of librocksdb 7.8.3 and 11.</summary>
     [Theory]
     [InlineData(
         "IO error: No space left on device: While appending to file: /d/000009.sst: No space left on device",
@@ -34,6 +34,24 @@ public sealed class ErrorStringTests
     )]
     [InlineData(
         "IO error: While open a file for random read: /d/000009.sst: Too many open files",
+        StorageFailure.TooManyFiles
+    )]
+    [InlineData(
+        "IO error: While pread offset 0 len 53: /d/000009.sst: Cannot allocate memory",
+        StorageFailure.NoMemory
+    )]
+    [InlineData("IO error: Unexpected error(12) accessing file `/d/CURRENT' ", StorageFailure.NoMemory)]
+    [InlineData("IO error: Unexpected error(5) accessing file `/d/CURRENT' ", StorageFailure.Io)]
+    [InlineData(
+        "Corruption: Can't access /000009.sst: IO error: while stat a file for size: /d/000009.sst: Cannot allocate memory",
+        StorageFailure.NoMemory
+    )]
+    [InlineData(
+        "Corruption: IO error: While open a file for random read: /d/000009.sst: Operation not permitted",
+        StorageFailure.PermissionDenied
+    )]
+    [InlineData(
+        "Corruption: IO error: While open a file for random read: /d/000009.sst: Too many open files in system",
         StorageFailure.TooManyFiles
     )]
     [InlineData("IO error: While fdatasync: /d/000009.sst: Input/output error", StorageFailure.Io)]

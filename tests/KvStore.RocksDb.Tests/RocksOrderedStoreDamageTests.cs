@@ -50,6 +50,27 @@ public abstract class RocksOrderedStoreDamageTests : IDisposable
         detected.Should().BeInRange(40, 48);
     }
 
+    /// <summary>The table is damaged only in the page cache, for all the member knows.</summary>
+    [Fact]
+    public async Task Read_WithAWrongChecksum_EvictsTheTableFromThePageCache()
+    {
+        await CachedTables.EvictAsync(_directory);
+        using (var table = new FileStream(FileOfValues(), FileMode.Open))
+        {
+            table.CopyTo(Stream.Null);
+            table.Position = table.Length / 2;
+            table.Write("damage"u8);
+            table.Flush(flushToDisk: true);
+        }
+
+        using var store = RocksOrderedStore.Open(_directory, RocksOrderedStoreContractTests.Small);
+        (await CachedTables.CachedShareAsync(_directory)).Should().BeGreaterThan(0.9);
+
+        Invoking(() => AssertComplete(store)).Should().Throw<StorageException>().WithMessage("*checksum mismatch*");
+
+        (await CachedTables.CachedShareAsync(_directory)).Should().BeLessThan(0.5);
+    }
+
     [Fact]
     public void TryGetMany_DamagedBlock_IsCorruptAndReported()
     {

@@ -23,6 +23,7 @@ public interface IFileSystem
     /// <summary>Creates an empty file, replacing an existing one.</summary>
     IFile Create(string path);
 
+    /// <summary>False only if the path is known not to exist. Throws if the system cannot tell.</summary>
     bool Exists(string path);
 
     /// <summary>

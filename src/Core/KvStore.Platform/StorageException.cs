@@ -54,10 +54,13 @@ public enum StorageFailure
     NotSupported,
 
     /// <summary>
-    /// This process has reached its limit of open files. The store is not damaged, and the error ends when connections
-    /// close.
+    /// This process or the machine has reached its limit of open files. The store is not damaged, and the error ends
+    /// when connections close.
     /// </summary>
     TooManyFiles,
+
+    /// <summary>The kernel lacks the memory for the call. The store is not damaged.</summary>
+    NoMemory,
 
     /// <summary>
     /// A read that must not wait for the disk found its data only on disk. Nothing is wrong with the store.

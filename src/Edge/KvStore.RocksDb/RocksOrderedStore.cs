@@ -155,10 +155,10 @@ public sealed class RocksOrderedStore : IOrderedStore
     internal static RocksOrderedStore? OpenForReading(string directory, RocksStoreOptions options)
     {
         directory = options.Pins.Resolve(directory);
-        if (!Directory.Exists(directory))
+        if (PathFacts.KindOf(directory) != PathKind.Directory)
             return null;
         StoreDirectory.Prepare(directory);
-        if (!File.Exists(Path.Combine(directory, "CURRENT")))
+        if (!PathFacts.Exists(Path.Combine(directory, "CURRENT")))
             return null;
         try
         {
@@ -172,12 +172,8 @@ public sealed class RocksOrderedStore : IOrderedStore
         }
     }
 
-    /// <summary>Counts the table files of a store, which a running member may be changing.</summary>
-    public static (int Count, long Bytes) TableFilesIn(string directory)
-    {
-        var files = new DirectoryInfo(directory).GetFiles("*.sst");
-        return (files.Length, files.Sum(static file => file.Exists ? file.Length : 0));
-    }
+    /// <inheritdoc cref="StoreDirectory.TableFilesIn"/>
+    public static (int Count, long Bytes) TableFilesIn(string directory) => StoreDirectory.TableFilesIn(directory);
 
     public void Write(StoreBatch batch)
     {

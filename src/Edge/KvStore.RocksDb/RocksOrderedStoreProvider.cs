@@ -62,7 +62,7 @@ public sealed class RocksOrderedStoreProvider : IOrderedStoreProvider
         {
             return RocksOrderedStore.TableFilesIn(_options.Pins.Resolve(directory)).Bytes;
         }
-        catch (Exception unreadable) when (unreadable is IOException or UnauthorizedAccessException)
+        catch (StorageException)
         {
             return 0;
         }

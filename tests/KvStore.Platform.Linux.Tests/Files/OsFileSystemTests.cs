@@ -60,6 +60,57 @@ public sealed partial class OsFileSystemTests : IDisposable
         File.GetUnixFileMode(path).Should().Be(Open);
     }
 
+    /// <summary>A link to itself makes each look fail, as a folder without rights does, but also for root.</summary>
+    [Fact]
+    public void Calls_OnAPathThatCannotBeExamined_DoNotTakeItForMissing()
+    {
+        var files = new OsFileSystem();
+        var loop = File.CreateSymbolicLink(_folder.Combine("loop"), "loop").FullName;
+        var path = loop + "/name";
+
+        Invoking(() => files.Exists(path)).Should().Throw<StorageException>();
+        Invoking(() => files.List(path)).Should().Throw<StorageException>();
+        Invoking(() => files.List(loop)).Should().Throw<StorageException>();
+        Invoking(() => files.Delete(path)).Should().Throw<StorageException>();
+        Invoking(() => files.DeleteDirectory(path)).Should().Throw<StorageException>();
+        var renaming = Invoking(() => files.Rename(path, _folder.Combine("other")));
+        renaming.Should().Throw<StorageException>().Which.Failure.Should().NotBe(StorageFailure.NotFound);
+    }
+
+    [Theory]
+    [InlineData("missing")]
+    [InlineData("missing/name")]
+    [InlineData("file/name")]
+    [InlineData("dangling/name")]
+    [InlineData("no\0name")]
+    public void Calls_OnAPathThatIsKnownToBeMissing_FindNothing(string name)
+    {
+        var files = new OsFileSystem();
+        File.WriteAllText(_folder.Combine("file"), "");
+        File.CreateSymbolicLink(_folder.Combine("dangling"), "missing");
+        var path = $"{_folder.Path}/{name}";
+
+        files.Delete(path);
+        files.DeleteDirectory(path);
+
+        files.Exists(path).Should().BeFalse();
+        files.List(path).Should().BeEmpty();
+        files.List(_folder.Path).Should().Equal("dangling", "file");
+    }
+
+    [Theory]
+    [InlineData(1, false)] // EPERM
+    [InlineData(12, false)] // ENOMEM
+    [InlineData(13, false)] // EACCES
+    [InlineData(23, false)] // ENFILE
+    [InlineData(24, false)] // EMFILE
+    [InlineData(5, true)] // EIO
+    public void Error_ForALackOfRightsMemoryOrDescriptors_IsNoDamage(int error, bool mayBeDamage)
+    {
+        StorageErrors.OfNumber(error, "read", "file").MayBeDamage.Should().Be(mayBeDamage);
+        StorageErrors.Of(new IOException("failed", error), "read", "file")!.MayBeDamage.Should().Be(mayBeDamage);
+    }
+
     [Fact]
     public void PrepareDataDirectory_Missing_MadePrivate()
     {

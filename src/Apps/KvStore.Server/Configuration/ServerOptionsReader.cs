@@ -1,6 +1,7 @@
 using KvStore.EtcdFormat;
 using KvStore.Grpc;
 using KvStore.Platform;
+using KvStore.Platform.Linux;
 using static KvStore.Server.ServerOptions;
 
 namespace KvStore.Server;
@@ -194,15 +195,27 @@ internal static class ServerOptionsReader
     }
 
     /// <summary>
-    /// True if the directory has write-ahead log files. False for an unreadable directory, which is reported when the
-    /// log is opened.
+    /// True if the directory has write-ahead log files. False if this user may not read the directory, which is
+    /// reported when the log is opened.
     /// </summary>
-    private static bool HasLog(string walDirectory) =>
-        HasSegments(walDirectory) || HasSegments(TakeoverFiles.ConvertedLog(walDirectory));
+    private static bool HasLog(string walDirectory)
+    {
+        try
+        {
+            return HasSegments(walDirectory) || HasSegments(TakeoverFiles.ConvertedLog(walDirectory));
+        }
+        catch (StorageException refused) when (refused.Failure == StorageFailure.PermissionDenied)
+        {
+            return false;
+        }
+        catch (StorageException failed)
+        {
+            throw new ConfigurationException(failed.Message);
+        }
+    }
 
     private static bool HasSegments(string directory) =>
-        Directory.Exists(directory)
-        && Directory.EnumerateFiles(directory, "*.wal", new EnumerationOptions { IgnoreInaccessible = true }).Any();
+        new OsFileSystem().List(directory).Any(static name => name.EndsWith(".wal", StringComparison.Ordinal));
 
     private static int ReadLeaderPriority(Settings settings)
     {

@@ -1,4 +1,5 @@
 using KvStore.Api;
+using KvStore.Platform;
 using KvStore.Platform.Linux;
 using Serilog;
 
@@ -13,7 +14,7 @@ internal static class NonVoterSetup
     public static void Attach(NonVoterGuard guard, ServerOptions options, PinnedDirectories pins, ILogger logger)
     {
         var mark = pins.Resolve(NodeSetup.AsGiven(options).DiffersMarker);
-        guard.HasOtherData = File.Exists(mark);
+        guard.HasOtherData = PathFacts.Exists(mark);
         if (guard.HasOtherData && options.Maintenance.ForcesNewCluster)
             logger.Warn(
                 "the leader found that this member's data differs from the voters', so it may be wrong; prefer another member or a backup"
@@ -45,16 +46,16 @@ internal static class NonVoterSetup
 
     private static void RecordRole(string marker, bool isReadReplica, ILogger logger)
     {
-        if (File.Exists(marker) == isReadReplica)
-            return;
         try
         {
+            if (PathFacts.Exists(marker) == isReadReplica)
+                return;
             if (isReadReplica)
                 File.WriteAllText(marker, "This member is a read replica.\n");
             else
                 File.Delete(marker);
         }
-        catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
+        catch (Exception failed) when (failed is IOException or UnauthorizedAccessException or StorageException)
         {
             logger.Warn("cannot record whether this member is a read replica", ("error", failed.Message));
         }

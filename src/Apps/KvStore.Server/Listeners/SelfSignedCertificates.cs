@@ -42,7 +42,7 @@ internal static class SelfSignedCertificates
         if (!files.IsSelfSigned)
             return;
         var now = time.GetUtcNow();
-        if (File.Exists(files.Certificate) && File.Exists(files.Key))
+        if (PathFacts.Exists(files.Certificate) && PathFacts.Exists(files.Key))
         {
             using var present = X509Certificate2.CreateFromPem(File.ReadAllText(files.Certificate));
             if (present.NotAfter.ToUniversalTime() > now)

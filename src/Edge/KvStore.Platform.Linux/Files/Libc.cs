@@ -27,10 +27,16 @@ internal static class Libc
     public const int AdviseWillNeed = 3;
     public const int AdviseDontNeed = 4;
 
+    public const int ErrorNotPermitted = 1;
+    public const int ErrorNoEntry = 2;
     public const int ErrorInterrupted = 4;
     public const int ErrorTryAgain = 11;
+    public const int ErrorNoMemory = 12;
     public const int ErrorAccess = 13;
     public const int ErrorExists = 17;
+    public const int ErrorNotDirectory = 20;
+    public const int ErrorSystemFiles = 23;
+    public const int ErrorProcessFiles = 24;
     public const int ErrorFileTooLarge = 27;
     public const int ErrorNoSpace = 28;
     public const int ErrorNotSupported = 95;
@@ -221,7 +227,7 @@ internal static class Libc
     [DllImport("libc", EntryPoint = "fchown", SetLastError = true)]
     public static extern int ChangeOwner(SafeFileHandle file, uint user, uint group);
 
-    [DllImport("libc", EntryPoint = "access")]
+    [DllImport("libc", EntryPoint = "access", SetLastError = true)]
     public static extern int Access([MarshalAs(UnmanagedType.LPUTF8Str)] string path, int rights);
 
     [DllImport("libc", EntryPoint = "renameat2", SetLastError = true)]

@@ -45,8 +45,8 @@ public sealed class OsFileSystem : IFileSystem
     /// </summary>
     public static DirectoryAccess PrepareDataDirectory(string path) => Guard("prepare", path, () =>
         {
-            var wasOpen = Directory.Exists(path) && IsOpen(path);
-            Directory.CreateDirectory(path, PrivateDirectory);
+            var wasOpen = IsDirectory(path) && IsOpen(path);
+            CreatePrivateDirectory(path);
             TrySetMode(() => File.SetUnixFileMode(path, PrivateDirectory));
             return IsOpen(path) ? DirectoryAccess.Open
                 : wasOpen ? DirectoryAccess.Closed
@@ -68,11 +68,11 @@ public sealed class OsFileSystem : IFileSystem
         return OpenFile(path, FileMode.CreateNew);
     }
 
-    public bool Exists(string path) => Path.Exists(path);
+    public bool Exists(string path) => PathFacts.Exists(path);
 
     public IReadOnlyList<string> List(string directory) => Guard("list", directory, () =>
         {
-            if (!Directory.Exists(directory))
+            if (!IsDirectory(directory))
                 return [];
             var names = new List<string>();
             foreach (var entry in Directory.EnumerateFileSystemEntries(directory))
@@ -91,12 +91,11 @@ public sealed class OsFileSystem : IFileSystem
             return new DiskSpace(disk.TotalSize, disk.AvailableFreeSpace);
         });
 
-    public void CreateDirectory(string path) =>
-        Guard("create directory", path, () => Directory.CreateDirectory(path, PrivateDirectory));
+    public void CreateDirectory(string path) => Guard("create directory", path, () => CreatePrivateDirectory(path));
 
     public void Rename(string from, string to) => Guard("rename", from, () =>
         {
-            if (Directory.Exists(from))
+            if (IsDirectory(from))
                 Directory.Move(from, to);
             else
                 File.Move(from, to, overwrite: true);
@@ -104,13 +103,13 @@ public sealed class OsFileSystem : IFileSystem
 
     public void Delete(string path) => Guard("delete", path, () =>
         {
-            if (File.Exists(path))
+            if (PathFacts.KindOf(path) == PathKind.File)
                 File.Delete(path);
         });
 
     public void DeleteDirectory(string path) => Guard("delete directory", path, () =>
         {
-            if (Directory.Exists(path))
+            if (IsDirectory(path))
                 Directory.Delete(path, recursive: true);
         });
 
@@ -180,6 +179,15 @@ public sealed class OsFileSystem : IFileSystem
         throw refusal;
     }
 
+    private static bool IsDirectory(string path) => PathFacts.KindOf(path) == PathKind.Directory;
+
+    /// <summary>Looks first, because .NET reports any failed look at an existing directory as "already exists".</summary>
+    private static void CreatePrivateDirectory(string path)
+    {
+        if (!IsDirectory(path))
+            Directory.CreateDirectory(path, PrivateDirectory);
+    }
+
     private static bool IsOpen(string directory) => (File.GetUnixFileMode(directory) & Others) != 0;
 
     /// <summary>
@@ -229,47 +237,5 @@ public sealed class OsFileSystem : IFileSystem
                 _ = Libc.FileLock(handle, Libc.LockRelease);
             handle.Dispose();
         }
-    }
-}
-
-internal static class StorageErrors
-{
-    public static StorageException Locked(string path) =>
-        new(StorageFailure.Locked, $"another process holds the lock {PinnedDirectories.WithNames(path)}");
-
-    public static StorageException OfLastCall(string act, string path) =>
-        OfNumber(Marshal.GetLastPInvokeError(), act, path);
-
-    public static StorageException OfNumber(int error, string act, string path)
-    {
-        var failure = error switch
-        {
-            Libc.ErrorNoSpace or Libc.ErrorQuota => StorageFailure.NoSpace,
-            Libc.ErrorAccess => StorageFailure.PermissionDenied,
-            Libc.ErrorInvalid or Libc.ErrorNotSupported => StorageFailure.NotSupported,
-            _ => StorageFailure.Io,
-        };
-        var message = $"{act} {path}: {Marshal.GetPInvokeErrorMessage(error)} (errno {error})";
-        return new StorageException(failure, PinnedDirectories.WithNames(message));
-    }
-
-    /// <summary>Translates a .NET exception; null unless it is a disk error.</summary>
-    public static StorageException? Of(Exception exception, string act, string path)
-    {
-        // .NET throws this if a file has reached the size limit of the file system or the process.
-        if (exception is ArgumentOutOfRangeException { ParamName: "value" })
-            return OfNumber(Libc.ErrorFileTooLarge, act, path);
-        StorageFailure? failure = exception switch
-        {
-            FileNotFoundException or DirectoryNotFoundException => StorageFailure.NotFound,
-            UnauthorizedAccessException => StorageFailure.PermissionDenied,
-            // On Unix, the HResult of an I/O error is the error number.
-            IOException { HResult: Libc.ErrorNoSpace or Libc.ErrorQuota } => StorageFailure.NoSpace,
-            IOException => StorageFailure.Io,
-            _ => null,
-        };
-        return failure is { } known
-            ? new StorageException(known, PinnedDirectories.WithNames($"{act} {path}: {exception.Message}"), exception)
-            : null;
     }
 }

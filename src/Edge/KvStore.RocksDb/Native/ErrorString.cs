@@ -49,6 +49,8 @@ internal static class ErrorString
         var text = Marshal.PtrToStringUTF8(error) ?? "";
         RocksDbNative.rocksdb_free(error);
         var failure = Classify(text);
+        if (failure == StorageFailure.Corrupt)
+            EvictNamedTable(text);
         throw new StorageException(
             failure == StorageFailure.NotFound ? notFoundMeans : failure,
             "rocksdb: " + PinnedDirectories.WithNames(text)
@@ -56,9 +58,31 @@ internal static class ErrorString
     }
 
     /// <summary>
+    /// Only the page cache's copy of a table may be bad, which the scrub's direct reads never see. So the next read must
+    /// go to the disk. A failed check names its table as " in PATH" (table/format.cc, block_based/reader_common.cc).
+    /// </summary>
+    private static void EvictNamedTable(string text)
+    {
+        const string Before = " in ";
+        const string Extension = ".sst";
+        var end = text.IndexOf(Extension, StringComparison.Ordinal);
+        var start = end < 0 ? -1 : text.LastIndexOf(Before, end, StringComparison.Ordinal);
+        if (start < 0)
+            return;
+        try
+        {
+            PageCache.Evict(text[(start + Before.Length)..(end + Extension.Length)]);
+        }
+        catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
+        {
+            // The caller must get RocksDB's error, not this one.
+        }
+    }
+
+    /// <summary>
     /// The C API has no error codes, only the text of Status::ToString: "&lt;code&gt;: [&lt;subcode&gt;:
-    /// ]&lt;context&gt;: &lt;strerror&gt;" (util/status.cc, env/io_posix.cc). A full disk and a held lock are checked
-    /// before corruption, because a full disk can also be reported as corruption.
+    /// ]&lt;context&gt;: &lt;strerror&gt;" (util/status.cc, env/io_posix.cc). Corruption is checked late, because
+    /// RocksDB also reports a file that it could not open or measure as corruption, with the cause at the end.
     /// </summary>
     internal static StorageFailure Classify(string text)
     {
@@ -70,10 +94,15 @@ internal static class ErrorString
             return StorageFailure.NoSpace;
         if (Has(text, "lock hold by current process") || Has(text, "While lock file"))
             return StorageFailure.Locked;
-        if (Has(text, "Permission denied") || Has(text, "Read-only file system"))
+        if (Has(text, "Read-only file system"))
             return StorageFailure.PermissionDenied;
-        if (Has(text, "Too many open files"))
-            return StorageFailure.TooManyFiles;
+        foreach (var error in StorageErrors.Lacks)
+        {
+            // A failed access(2) is reported by its number (FileExists in env/fs_posix.cc).
+            if (Has(text, Marshal.GetPInvokeErrorMessage(error)) || Has(text, $"Unexpected error({error})"))
+                return StorageErrors.FailureOf(error);
+        }
+
         if (text.StartsWith("Corruption:", StringComparison.Ordinal))
             return StorageFailure.Corrupt;
         if (text.StartsWith("NotFound:", StringComparison.Ordinal) || Has(text, "No such file or directory"))

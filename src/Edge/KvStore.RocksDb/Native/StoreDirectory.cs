@@ -21,22 +21,16 @@ internal static class StoreDirectory
         Translated(() =>
         {
             // RocksDB lets everybody read its files, so their directory must keep other users out.
-            if (OperatingSystem.IsWindows())
-                Directory.CreateDirectory(directory);
-            else
-                Directory.CreateDirectory(
-                    directory,
-                    UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute
-                );
+            new OsFileSystem().CreateDirectory(directory);
             var current = Path.Combine(directory, "CURRENT");
-            if (!File.Exists(current) && Directory.EnumerateFiles(directory, "*.sst").Any())
+            if (!PathFacts.Exists(current) && Directory.EnumerateFiles(directory, "*.sst").Any())
                 throw new StorageException(
                     StorageFailure.Corrupt,
                     $"{PinnedDirectories.WithNames(current)} is missing, but its directory contains tables"
                 );
             if (ManifestOf(directory) is not { } manifest)
                 return;
-            if (File.Exists(manifest))
+            if (PathFacts.Exists(manifest))
                 ManifestCheck.Run(manifest);
             // An open store may have replaced its manifest since CURRENT was read.
             else if (manifest == ManifestOf(directory))
@@ -66,7 +60,7 @@ internal static class StoreDirectory
     public static void EvictManifest(string directory) =>
         Translated(() =>
         {
-            if (ManifestOf(directory) is { } manifest && File.Exists(manifest))
+            if (ManifestOf(directory) is { } manifest && PathFacts.Exists(manifest))
                 PageCache.Evict(manifest);
         });
 
@@ -99,17 +93,30 @@ internal static class StoreDirectory
             string? examined = null;
             while (ManifestOf(directory) is { } manifest && manifest != examined)
             {
-                layout = File.Exists(manifest) && IsOfSplitLayout(manifest) ? StoreLayout.Split : StoreLayout.Unified;
+                layout =
+                    PathFacts.Exists(manifest) && IsOfSplitLayout(manifest) ? StoreLayout.Split : StoreLayout.Unified;
                 examined = manifest;
             }
         });
         return layout;
     }
 
+    /// <summary>Counts the table files of a store, which a running member may be changing.</summary>
+    public static (int Count, long Bytes) TableFilesIn(string directory)
+    {
+        (int Count, long Bytes) tables = default;
+        Translated(() =>
+        {
+            var files = new DirectoryInfo(directory).GetFiles("*.sst");
+            tables = (files.Length, files.Sum(static file => file.Exists ? file.Length : 0));
+        });
+        return tables;
+    }
+
     public static void Delete(string directory) =>
         Translated(() =>
         {
-            if (Directory.Exists(directory))
+            if (PathFacts.KindOf(directory) == PathKind.Directory)
                 Directory.Delete(directory, recursive: true);
         });
 
@@ -119,7 +126,7 @@ internal static class StoreDirectory
     private static string? ManifestOf(string directory)
     {
         var current = Path.Combine(directory, "CURRENT");
-        if (!File.Exists(current))
+        if (!PathFacts.Exists(current))
             return null;
         var line = File.ReadAllText(current);
         var isValid =

@@ -44,10 +44,9 @@ internal static class TableFileCheck
         {
             return null;
         }
-        catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
+        catch (Exception failed) when (StorageErrors.Of(failed, "stat", path) is { } failure)
         {
-            var failure = failed is IOException ? StorageFailure.Io : StorageFailure.PermissionDenied;
-            throw new StorageException(failure, PinnedDirectories.WithNames(failed.Message), failed);
+            throw failure;
         }
     }
 }
