@@ -21,6 +21,7 @@ decoder        Decoding HostileValueTests KVSTORE_DECODER_SEEDS=50000
 kills          Server   KillLoopTests,BusyDefragmentationTests KVSTORE_KILLS=20
 replacements   Server   ReplaceKillTests KVSTORE_REPLACEMENTS=20
 wipes          Server   WipeTests KVSTORE_WIPES=200
+failed-calls   Server   FailedCallSoakTests KVSTORE_START_TRIALS=${KVSTORE_START_TRIALS:-all}
 faults         Faults   RealFaultTests KVSTORE_FAULT_MINUTES=${KVSTORE_FAULT_MINUTES:-60}
 audit          Server   AuditClusterTests KVSTORE_AUDIT=5000
 hangs          Server   LongHangTests KVSTORE_HANG_SECONDS=30
