@@ -74,12 +74,17 @@ public sealed class WholeFileTests : IDisposable
     [Fact]
     public async Task Buffer_ThatCannotBeWritten_LeavesNoFile()
     {
-        var writing = WholeFile.WriteAsync(Target, Part, static file =>
-        {
-            file.Position = long.MaxValue - 1;
-            file.Write("too much"u8);
-            return Task.FromResult(0);
-        });
+        var writing = WholeFile.WriteAsync(
+            Target,
+            Part,
+            static file =>
+            {
+                file.Position = long.MaxValue - 1;
+                file.Write("too much"u8);
+                return Task.FromResult(0);
+            },
+            CancellationToken.None
+        );
 
         await Awaiting(() => writing).Should().ThrowAsync<IOException>();
         Directory.EnumerateFiles(_folder.Path).Should().BeEmpty();
@@ -97,10 +102,16 @@ public sealed class WholeFileTests : IDisposable
     }
 
     /// <summary>The unfinished file exists when this returns, and is finished after <paramref name="pause"/>.</summary>
-    private Task<long> WriteAsync(string text, Task pause) => WholeFile.WriteAsync(Target, Part, async file =>
-        {
-            await pause;
-            await file.WriteAsync(Encoding.ASCII.GetBytes(text));
-            return file.Length;
-        });
+    private Task<long> WriteAsync(string text, Task pause) =>
+        WholeFile.WriteAsync(
+            Target,
+            Part,
+            async file =>
+            {
+                await pause;
+                await file.WriteAsync(Encoding.ASCII.GetBytes(text));
+                return file.Length;
+            },
+            CancellationToken.None
+        );
 }

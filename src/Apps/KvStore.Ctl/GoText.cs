@@ -240,6 +240,10 @@ internal static partial class GoWords
         return words;
     }
 
+    /// <summary>The first quotation mark that <see cref="Split"/> drops because it has no partner, or null.</summary>
+    public static string? UnclosedQuoteIn(string line) =>
+        GoText.Trim(Word().Replace(line, "")) is [var mark, ..] ? mark.ToString() : null;
+
     // \s would also match 0x85 and 0xA0, which can be bytes of letters here.
     [GeneratedRegex(
         """

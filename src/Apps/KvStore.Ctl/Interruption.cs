@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Runtime.InteropServices;
 
 namespace KvStore.Ctl;
@@ -20,12 +21,16 @@ internal sealed class Interruption : IDisposable
     /// </summary>
     private static readonly TimeSpan _handlerDelayMax = TimeSpan.FromMilliseconds(200);
 
+    /// <summary>A SIGTERM that follows the first one this soon is taken for the same request.</summary>
+    private static readonly TimeSpan _echoDelayMax = TimeSpan.FromSeconds(1);
+
     private readonly CancellationTokenSource _stopping = new();
     private readonly CancellationTokenSource _terminating = new();
     private readonly List<PosixSignalRegistration> _registrations = [];
     private volatile int _signal;
     private volatile bool _isReaderGone;
     private int _interrupts;
+    private long _firstTerminateAt;
 
     public CancellationToken Stopping => _stopping.Token;
 
@@ -60,8 +65,8 @@ internal sealed class Interruption : IDisposable
         // While a lock is held, only a second SIGINT ends the program at once. A SIGINT after a different signal does
         // not count as the second, because handlers run on different threads, in any order.
         Handle(PosixSignal.SIGINT, Interrupt, () => !holdsLock || Interlocked.Increment(ref _interrupts) > 1);
-        // `timeout` and a closing terminal send their signal twice, which must not leave the lock behind.
-        Handle(PosixSignal.SIGTERM, Terminate, () => !holdsLock);
+        // `timeout` and a closing terminal send their signal twice, which must not leave a lock or files behind.
+        Handle(PosixSignal.SIGTERM, Terminate, () => SinceFirstTerminate() > _echoDelayMax && !holdsLock);
         if (holdsLock)
             Handle(PosixSignal.SIGHUP, HangUp, static () => false);
     }
@@ -111,6 +116,12 @@ internal sealed class Interruption : IDisposable
         if (_signal == HangUp || (code == ExitCode.Interrupted && _signal != 0))
             return _signal;
         return _isReaderGone ? BrokenPipe : 0;
+    }
+
+    private TimeSpan SinceFirstTerminate()
+    {
+        Interlocked.CompareExchange(ref _firstTerminateAt, Stopwatch.GetTimestamp(), 0);
+        return Stopwatch.GetElapsedTime(Interlocked.Read(ref _firstTerminateAt));
     }
 
     private void Handle(PosixSignal signal, int number, Func<bool> secondEndsAtOnce) =>

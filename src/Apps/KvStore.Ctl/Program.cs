@@ -31,6 +31,7 @@ internal static class Program
             TypedName = ProgramName.Typed,
             Input = input,
             InputBytes = input.BaseStream,
+            TryStopWaitingForInput = () => input.BaseStream is InputDescriptor given && given.TryStopWaiting(),
             Output = output,
             // Warnings, traces and the progress line come from different threads.
             Errors = TextWriter.Synchronized(errors),
@@ -48,14 +49,14 @@ internal static class Program
             Terminating = interruption.Terminating,
         };
         var code = await RunAsync(GivenBytes.Arguments(arguments), environment, interruption.Stopping);
-        if (await CloseAsync(output) is { } unwritten)
+        if (await CloseAsync(output, OutputDescriptor.Output) is { } unwritten)
         {
             // A script that stores the output must notice that it is incomplete.
             errors.Write($"Error: standard output: {GoText.Of(unwritten)}\n");
             code = code == ExitCode.Success ? ExitCode.Io : code;
         }
 
-        await CloseAsync(errors);
+        await CloseAsync(errors, OutputDescriptor.Errors);
         return interruption.End(code);
     }
 
@@ -67,11 +68,13 @@ internal static class Program
     }
 
     /// <summary>Writes the remaining output. Returns the error, or null.</summary>
-    private static async Task<string?> CloseAsync(StreamWriter writer)
+    private static async Task<string?> CloseAsync(StreamWriter writer, int descriptor)
     {
         try
         {
             await writer.DisposeAsync();
+            if (OperatingSystem.IsLinux())
+                OutputDescriptor.CheckClose(descriptor);
             return null;
         }
         catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
@@ -125,6 +128,8 @@ internal static class Program
             };
             started = call;
             await command.Run(call);
+            if (!call.HasReadArguments)
+                IgnoredInput.WarnOfArguments(call, call.Arguments, used: 0);
             return ExitCode.Success;
         }
         catch (CtlException ended)

@@ -10,7 +10,7 @@ public static class StoreRecords
 
     /// <summary>
     /// Writes the records that the store has now to an empty store, and flushes it. <paramref name="onCopied"/> gets
-    /// the bytes that were copied so far.
+    /// the bytes that were copied so far, for the last time after the flush.
     /// </summary>
     public static void Copy(IOrderedStore store, IOrderedStore copy, Action<long>? onCopied = null)
     {
@@ -29,8 +29,10 @@ public static class StoreRecords
             }
         }
 
+        copied += batch.Length;
         Write(copy, batch);
         copy.Flush();
+        onCopied?.Invoke(copied);
     }
 
     /// <summary>Reads the records of a range, so that damage in them throws. The bounds are those of a scan.</summary>

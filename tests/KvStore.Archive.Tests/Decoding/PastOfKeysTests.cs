@@ -119,13 +119,15 @@ public sealed class PastOfKeysTests : IAsyncDisposable
 
     private static void ShouldBeTheSameInManyPasses(string file)
     {
-        List<string> Read(long passBytes, bool isDescending) => SnapshotReading.With(file, "open", source =>
-            {
-                var keys = new SnapshotKeys(source);
-                return keys.Find([0], [0], keys.Latest, isDescending, passBytes)
-                    .Select(key => GoText.OfBytes([.. key.Key.Span, .. keys.ValueOf(key)]))
-                    .ToList();
-            });
+        using var opened = new ReadOnlyFile(file);
+        List<string> Read(long passBytes, bool isDescending)
+        {
+            var keys = new SnapshotKeys(SnapshotSource.Open(opened, file));
+            return keys.Find([0], [0], keys.Latest, isDescending, passBytes)
+                .Select(key => GoText.OfBytes([.. key.Key.Span, .. keys.ValueOf(key)]))
+                .ToList();
+        }
+
         var all = Read(long.MaxValue, isDescending: false);
         all.Should().HaveCountGreaterThan(10);
         Read(passBytes: 1, isDescending: false).Should().Equal(all);

@@ -194,7 +194,10 @@ public sealed class MemberMachineTests : IDisposable
         );
         await _machine.ShellAsync("chmod +x kvstore");
 
-        new ServerCheck(server).Run("kvstore.env", user: null).Should().Be((true, "ok: checked\n"));
+        new ServerCheck(server, CancellationToken.None)
+            .Run("kvstore.env", user: null)
+            .Should()
+            .Be((true, "ok: checked\n"));
     }
 
     public void Dispose() => _machine.Dispose();

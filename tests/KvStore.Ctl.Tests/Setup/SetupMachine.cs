@@ -130,16 +130,21 @@ internal sealed class SetupMachine : IDisposable
     }
 
     /// <summary>Kills the command at each of its renames in turn, until it runs to its end.</summary>
+    public Task<int> KillAtEachRenameAsync(string[] words, string[] changed, Func<Task> afterKill) =>
+        KillAtEachCallAsync(["?rename,?renameat", "renameat2"], words, changed, afterKill);
+
+    /// <summary>Kills the command at each of these system calls in turn, until it runs to its end.</summary>
+    /// <param name="kinds">The calls, as strace names them.</param>
     /// <param name="words">The command.</param>
     /// <param name="changed">The folders that it changes. Each run finds them as they are now.</param>
     /// <param name="afterKill">Checks what a kill has left.</param>
     /// <returns>The number of kills.</returns>
-    public async Task<int> KillAtEachRenameAsync(string[] words, string[] changed, Func<Task> afterKill)
+    public async Task<int> KillAtEachCallAsync(string[] kinds, string[] words, string[] changed, Func<Task> afterKill)
     {
         Assert.SkipUnless(File.Exists("/usr/bin/strace"), "strace is not installed");
         await ShellAsync($"mkdir original && cp -a {string.Join(' ', changed)} original");
         var kills = 0;
-        foreach (var calls in new[] { "?rename,?renameat", "renameat2" })
+        foreach (var calls in kinds)
         {
             for (var count = 1; ; count++, kills++)
             {

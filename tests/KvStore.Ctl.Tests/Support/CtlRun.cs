@@ -19,6 +19,9 @@ internal sealed class CtlRun
 
     public HostSystem HostSystem { get; init; } = SystemLimits.Current;
 
+    /// <summary>Stands for a signal.</summary>
+    public CancellationToken Stopping { get; init; }
+
     public bool HasTerminal { get; init; }
 
     public SortSpace SortSpace { get; init; } = new();
@@ -50,6 +53,7 @@ internal sealed class CtlRun
         {
             Input = Input,
             InputBytes = InputBytes,
+            TryStopWaitingForInput = static () => true,
             Output = OutputWriter,
             Errors = _synchronizedErrors,
             HasTerminal = HasTerminal,
@@ -65,7 +69,7 @@ internal sealed class CtlRun
         };
 
     public async Task<int> RunAsync(params string[] words) =>
-        (int)await Ctl.Program.RunAsync([.. words], Environment, CancellationToken.None);
+        (int)await Ctl.Program.RunAsync([.. words], Environment, Stopping);
 
     /// <summary>Runs a command against a live member, with timeouts that are long enough for a busy machine.</summary>
     public Task<int> RunAtAsync(string endpoint, params string[] words) =>
@@ -77,6 +81,6 @@ internal sealed class CtlRun
         {
             Line = CommandLine.Parse(CommandTree.Root, words),
             Environment = Environment,
-            Stopping = CancellationToken.None,
+            Stopping = Stopping,
         };
 }

@@ -15,6 +15,9 @@ internal sealed record CtlEnvironment
     /// <summary>The stream under <see cref="Input"/>. A command reads only one of the two.</summary>
     public Stream InputBytes { get; init; } = Stream.Null;
 
+    /// <inheritdoc cref="InputDescriptor.TryStopWaiting"/>
+    public Func<bool> TryStopWaitingForInput { get; init; } = static () => false;
+
     public required TextWriter Output { get; init; }
 
     public required TextWriter Errors { get; init; }

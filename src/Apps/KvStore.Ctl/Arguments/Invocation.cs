@@ -30,7 +30,17 @@ internal sealed class Invocation : IDisposable
 
     public Func<string, string> AskPassword => Environment.AskPassword;
 
-    public List<string> Arguments => Line.GetRequiredValue(CtlCommand.Words);
+    public List<string> Arguments
+    {
+        get
+        {
+            HasReadArguments = true;
+            return Line.GetRequiredValue(CtlCommand.Words);
+        }
+    }
+
+    /// <summary>False after a command that has never looked at its arguments, and so has ignored any.</summary>
+    public bool HasReadArguments { get; private set; }
 
     /// <summary>The endpoints from DNS. Null: use those of the command line.</summary>
     public IReadOnlyList<string>? Discovered { private get; init; }
@@ -88,6 +98,14 @@ internal sealed class Invocation : IDisposable
         source.CancelAfter(LongTimes.Limit(limit));
         return source;
     }
+
+    /// <summary>Wraps the progress callback of long work, so that the work also ends after a signal.</summary>
+    public Action<long> Counting(Action<long> onProgress) =>
+        count =>
+        {
+            Stopping.ThrowIfCancellationRequested();
+            onProgress(count);
+        };
 
     private KvClientOptions Describe()
     {

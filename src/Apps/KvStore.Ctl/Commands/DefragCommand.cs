@@ -95,7 +95,7 @@ internal static class OfflineDefragCommand
                             files,
                             stores,
                             options,
-                            bytes => Volatile.Write(ref copied, bytes),
+                            call.Counting(bytes => Volatile.Write(ref copied, bytes)),
                             store => DefragSpace.Require(files.SpaceOf(options.StoreDirectory), store)
                         ),
                     () => $"{GoNumbers.Size((ulong)Volatile.Read(ref copied))} copied"

@@ -95,6 +95,7 @@ internal static class GetCommand
     private static async Task RunAsync(Invocation call)
     {
         var request = Request(call.Arguments, call.Line);
+        IgnoredInput.WarnOfArguments(call, call.Arguments, used: 2);
         if (call.IsGiven(SnapshotRange.FileFlag))
         {
             SnapshotRange.Print(call, request, PrinterFor(call, request));

@@ -38,17 +38,11 @@ internal static class HashKvCommand
             {
                 UsageOf = call.Command,
             };
-        var revision = new Revision(call.Value(RevisionFlag));
-        call.Printer.SnapshotHash(isDirectory ? await OfDirectoryAsync(call, revision) : OfFile(call, revision));
-    }
-
-    private static async Task<SnapshotHash> OfDirectoryAsync(Invocation call, Revision revision)
-    {
+        // As for a running member, a negative revision means the latest.
+        var revision = new Revision(Math.Max(call.Value(RevisionFlag), 0));
         try
         {
-            return await DataDirectory.WithAsync(call, (files, stores, options) =>
-                StoppedMember.Read(files, stores, options, store => OfStore(call, store, revision))
-            );
+            call.Printer.SnapshotHash(isDirectory ? await OfDirectoryAsync(call, revision) : OfFile(call, revision));
         }
         catch (StorageException refused)
         {
@@ -56,33 +50,29 @@ internal static class HashKvCommand
         }
     }
 
+    private static Task<SnapshotHash> OfDirectoryAsync(Invocation call, Revision revision) =>
+        DataDirectory.WithAsync(call, (files, stores, options) =>
+            StoppedMember.Read(files, stores, options, store => OfStore(call, store, revision))
+        );
+
     private static SnapshotHash OfFile(Invocation call, Revision revision)
     {
         // Import the snapshot into a temporary store: the file contains all revisions, but the hash covers only live
         // data.
-        var scratch = Directory.CreateTempSubdirectory("kvctl-hashkv-").FullName;
-        try
+        using var work = WorkDirectory.Create(WorkNames.InTempFolder("hashkv"));
+        return SnapshotReading.With(call, call.Arguments[0], "stat", (source, file) =>
         {
-            return SnapshotReading.With(call.Arguments[0], "stat", (source, file) =>
-            {
-                using var store = new RocksOrderedStoreProvider(new RocksStoreOptions()).Open(
-                    Path.Combine(scratch, "db")
-                );
-                call.Progress.While(() => SnapshotRestore.Fill(store, source, bump: 0), file.Progress);
-                return OfStore(call, store, revision);
-            });
-        }
-        finally
-        {
-            Directory.Delete(scratch, recursive: true);
-        }
+            using var store = new RocksOrderedStoreProvider(new RocksStoreOptions()).Open(work.Path + "/db");
+            call.Progress.While(() => SnapshotRestore.Fill(store, source, bump: 0), file.Progress);
+            return OfStore(call, store, revision);
+        });
     }
 
     private static SnapshotHash OfStore(Invocation call, IOrderedStore store, Revision revision)
     {
         var hashed = 0L;
         return call.Progress.While(
-            () => SnapshotHash.Of(store, revision, count => Volatile.Write(ref hashed, count)),
+            () => SnapshotHash.Of(store, revision, call.Counting(count => Volatile.Write(ref hashed, count))),
             () => $"versions hashed: {Rows.Number(Volatile.Read(ref hashed))}"
         );
     }

@@ -59,6 +59,7 @@ internal static class PutCommand
         // Create the client first: it may ask for a password, which precedes the value on standard input.
         var client = call.Client;
         var request = Request(call.Arguments, call.Line, () => call.InputLimit.ReadValue(call.Input));
+        IgnoredInput.WarnOfArguments(call, call.Arguments, used: 2);
         call.Printer.Put(await client.Kv.PutAsync(request, call.Stopping));
     }
 }

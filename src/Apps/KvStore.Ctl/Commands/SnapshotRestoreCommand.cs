@@ -2,9 +2,7 @@ using System.Globalization;
 using KvStore.EtcdFormat;
 using KvStore.Node;
 using KvStore.Platform;
-using KvStore.Platform.Linux;
 using KvStore.Primitives;
-using KvStore.RocksDb;
 
 namespace KvStore.Ctl;
 
@@ -112,65 +110,15 @@ internal static class SnapshotRestoreCommand
         return Task.CompletedTask;
     }
 
-    public static void RemoveUnfinished(NodeOptions options)
-    {
-        var files = new OsFileSystem();
-        if (!files.Exists(options.DataDirectory))
-            return;
-        SnapshotRestore.RemoveUnfinished(files, options);
-    }
-
-    /// <summary>
-    /// Gives what root has restored into another user's empty directory to that user. A failure only warns, because the
-    /// data is complete, and root may lack the right to change owners in a container.
-    /// </summary>
-    public static void GiveToOwner(Invocation call, NodeOptions restored)
-    {
-        try
-        {
-            var owner = FileOwner.ForNewFilesIn(restored.DataDirectory);
-            owner?.GiveAllUnlessOwned(restored.MemberDirectory);
-            owner?.GiveAllUnlessOwned(restored.WalDirectory);
-        }
-        catch (StorageException refused)
-        {
-            call.Errors.Write(
-                GoText.Of($"warning: {refused.Message}; give the data to the member's user (chown -R)\n")
-            );
-        }
-    }
-
     private static async Task CreateAsync(Invocation call, RestoreTarget target, BootstrapPlan plan, long bump)
     {
-        var options = target.EmptyDirectories();
-        try
-        {
-            var revision = await ReadAsync(call, (source, checking) =>
-            {
-                if (OsFileSystem.PrepareDataDirectory(options.DataDirectory) == DirectoryAccess.Open)
-                    call.Errors.Write(
-                        WarningLine.Of(DirectoryWarnings.Open, "data-dir", GoText.ToShown(target.DataDirectory))
-                    );
-                return SnapshotRestore.Run(
-                    new OsFileSystem(),
-                    new RocksOrderedStoreProvider(new RocksStoreOptions()),
-                    NoTrace.Instance,
-                    store => Fill(store, source, bump, checking),
-                    plan,
-                    options
-                );
-            });
-            GiveToOwner(call, options);
-            call.Errors.Write(
-                $"restored snapshot {call.Arguments[0]} at revision {revision} to {target.DataDirectory}: member {plan.Self} of cluster {plan.Cluster}\n"
-            );
-        }
-        catch (CtlException)
-        {
-            // The directory did not exist before. It is deleted, so that the next attempt does not fail because of it.
-            RemoveUnfinished(options);
-            throw;
-        }
+        var directory = new NewDataDirectory(call, target);
+        var revision = await ReadAsync(call, (source, checking) =>
+            directory.Restore(plan, store => Fill(store, source, bump, checking))
+        );
+        call.Errors.Write(
+            $"restored snapshot {call.Arguments[0]} at revision {revision} to {target.DataDirectory}: member {plan.Self} of cluster {plan.Cluster}\n"
+        );
     }
 
     /// <summary>Returns only if the hash is right, because a member can start on the store after that.</summary>
@@ -203,7 +151,7 @@ internal static class SnapshotRestoreCommand
     private static Task<T> ReadAsync<T>(Invocation call, Func<SnapshotSource, Task, T> read)
     {
         ReadOnlyFile? opened = null;
-        var reading = Task.Run(() => SnapshotReading.With(call.Arguments[0], "open", (source, file) =>
+        var reading = Task.Run(() => SnapshotReading.With(call, call.Arguments[0], "open", (source, file) =>
             {
                 Volatile.Write(ref opened, file);
                 var checking = call.Value(SkipHashCheckFlag) ? Task.CompletedTask : CheckSumAsync(source);

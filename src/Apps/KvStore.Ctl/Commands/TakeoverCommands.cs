@@ -107,7 +107,7 @@ internal static class TakeoverCommands
     {
         var read = 0L;
         return call.Progress.While(
-            () => EtcdDirectory.Verify(files, etcd, bytes => Volatile.Write(ref read, bytes)),
+            () => EtcdDirectory.Verify(files, etcd, call.Counting(bytes => Volatile.Write(ref read, bytes))),
             () => $"{Size(Volatile.Read(ref read))} checked"
         );
     }

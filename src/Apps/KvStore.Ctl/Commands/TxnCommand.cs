@@ -9,6 +9,9 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class TxnCommand
 {
+    /// <summary>How far to look for text after the transaction, because empty lines may never end.</summary>
+    private const int TrailingBytesMax = 4096;
+
     private static Flag<bool> InteractiveFlag =>
         Flag.Boolean("--interactive", "Input transaction in interactive mode", letter: 'i');
 
@@ -32,7 +35,7 @@ internal static class TxnCommand
             CommandLine.Help,
         };
         var bytes = 0L;
-        Read(call, "compares:", request.Compare, TxnCompare.Parse, ref bytes);
+        Read(call, "compares:", request.Compare, line => TxnCompare.Parse(call, line), ref bytes);
         Read(
             call,
             "success requests (get, put, del):",
@@ -48,7 +51,35 @@ internal static class TxnCommand
             ref bytes
         );
         call.MayChangeData = !KvCalls.IsReadOnly(request);
-        call.Printer.Txn(await call.Client.Kv.TxnAsync(request, call.Stopping));
+        var answer = await call.Client.Kv.TxnAsync(request, call.Stopping);
+        // Before the answer is printed, because a script may send its next transaction as soon as it has the answer.
+        WarnOfTrailingInput(call);
+        call.Printer.Txn(answer);
+    }
+
+    /// <summary>Reads only the input that has arrived, because its writer may keep the pipe open.</summary>
+    private static void WarnOfTrailingInput(Invocation call)
+    {
+        if (!call.Environment.TryStopWaitingForInput())
+            return;
+        var trailing = new char[TrailingBytesMax];
+        int length;
+        try
+        {
+            length = call.Input.ReadBlock(trailing);
+        }
+        catch (Exception failed) when (failed is IOException or OperationCanceledException)
+        {
+            // The transaction has run, so the command must not fail.
+            return;
+        }
+
+        if (GoText.Trim(new string(trailing, 0, length)) is { Length: > 0 } ignored)
+            IgnoredInput.Warn(
+                call,
+                "ignoring the input after the third empty line, which ends the transaction",
+                ignored
+            );
     }
 
     private static void Read<T>(Invocation call, string prompt, IList<T> parts, Func<string, T> parse, ref long bytes)
@@ -62,13 +93,9 @@ internal static class TxnCommand
 
         while (true)
         {
-            // As in etcdctl, a last line without a line feed is ignored.
+            // As in etcdctl, the input must not end early. It may have been cut off, so nothing of it runs.
             if (!GoLines.TryRead(call.Input, call.InputLimit.BytesMax, out var line))
-                throw new CtlException(ExitCode.InvalidInput, "EOF")
-                {
-                    Hint =
-                        "End the comparisons, the requests for success and those for failure with an empty line each.",
-                };
+                throw EndedEarly(call, prompt.TrimEnd(':'), hasInput: bytes > 0 || line.Length > 0);
             if (GoText.Trim(line) is not { Length: > 0 } text)
                 return;
             call.InputLimit.CheckSize(bytes);
@@ -77,9 +104,21 @@ internal static class TxnCommand
         }
     }
 
+    /// <summary>etcdctl's error is only "EOF", so the cause goes into a line before it.</summary>
+    private static CtlException EndedEarly(Invocation call, string part, bool hasInput)
+    {
+        const string Cause = "nothing was done, because an empty line is missing; end each of the three lists with one";
+        if (hasInput)
+            call.Errors.Write(WarningLine.Of(Cause, "unended-list", part));
+        return new CtlException(ExitCode.InvalidInput, "EOF")
+        {
+            Hint = "End the comparisons, the requests for success and those for failure with an empty line each.",
+        };
+    }
+
     private static RequestOp Operation(Command operations, string line, Invocation call)
     {
-        var words = GoWords.Split(line);
+        var words = IgnoredInput.SplitAndWarn(call, line);
         if (words.Count < 2)
             throw InvalidOperation($"invalid txn compare request: {line}");
         ParseResult parsed;
@@ -97,6 +136,9 @@ internal static class TxnCommand
         if (parsed.CommandResult.Command == DelCommand.Definition && parsed.IsGiven(DelCommand.BatchSizeFlag))
             throw InvalidOperation($"invalid txn request: {line}");
         var arguments = parsed.GetRequiredValue(CtlCommand.Words);
+        // `del` refuses further arguments itself.
+        if (parsed.CommandResult.Command != DelCommand.Definition)
+            IgnoredInput.WarnOfArguments(call, arguments, used: 2);
         if (parsed.CommandResult.Command == PutCommand.Definition)
             return new RequestOp { RequestPut = PutCommand.Request(arguments, parsed, static () => ByteString.Empty) };
         return parsed.CommandResult.Command == GetCommand.Definition
@@ -106,88 +148,4 @@ internal static class TxnCommand
 
     private static CtlException InvalidOperation(string text) =>
         new(ExitCode.InvalidInput, text) { Hint = "A request is a put, get or del, such as: put key value" };
-}
-
-/// <summary>Parses a txn comparison of the form `target("key") op "value"`.</summary>
-internal static class TxnCompare
-{
-    public static Compare Parse(string line)
-    {
-        var open = line.IndexOf('(', StringComparison.Ordinal);
-        if (open < 0)
-            throw Malformed(line);
-        var target = line[..open];
-        var rest = line[(open + 1)..];
-        if (!TryTakeParts(rest, out var key, out var operation, out var value))
-            throw Malformed($"{line}; got {target}({GoText.Quote(key)}) {operation} {GoText.Quote(value)}");
-        var compare = new Compare { Key = GoText.ToBytes(key) };
-        SetTarget(compare, target, value, line);
-        compare.Result = operation switch
-        {
-            "=" => Compare.Types.CompareResult.Equal,
-            "!=" => Compare.Types.CompareResult.NotEqual,
-            ">" => Compare.Types.CompareResult.Greater,
-            "<" => Compare.Types.CompareResult.Less,
-            // An unknown operator, on which etcdctl crashes.
-            _ => throw Invalid(line),
-        };
-        return compare;
-    }
-
-    /// <summary>Go's fmt.Sscanf with `%q) %s %q`.</summary>
-    private static bool TryTakeParts(string rest, out string key, out string operation, out string value)
-    {
-        operation = "";
-        value = "";
-        rest = rest.TrimStart(' ', '\t');
-        if (!GoUnquote.TryTake(ref rest, out key) || !rest.StartsWith(')'))
-            return false;
-        rest = rest[1..].TrimStart(' ', '\t');
-        var end = rest.IndexOfAny([' ', '\t']);
-        operation = end < 0 ? rest : rest[..end];
-        rest = end < 0 ? "" : rest[end..].TrimStart(' ', '\t');
-        return GoUnquote.TryTake(ref rest, out value);
-    }
-
-    private static void SetTarget(Compare compare, string target, string value, string line)
-    {
-        switch (target)
-        {
-            case "ver" or "version":
-                compare.Target = Compare.Types.CompareTarget.Version;
-                compare.Version = Number(value, line);
-                break;
-            case "c" or "create":
-                compare.Target = Compare.Types.CompareTarget.Create;
-                compare.CreateRevision = Number(value, line);
-                break;
-            case "m" or "mod":
-                compare.Target = Compare.Types.CompareTarget.Mod;
-                compare.ModRevision = Number(value, line);
-                break;
-            case "val" or "value":
-                compare.Target = Compare.Types.CompareTarget.Value;
-                compare.Value = GoText.ToBytes(value);
-                break;
-            case "lease":
-                compare.Target = Compare.Types.CompareTarget.Lease;
-                compare.Lease = Ids.TryParseLease(value, out var lease, out _) ? lease : throw Invalid(line);
-                break;
-            default:
-                throw Malformed($"{line} (unknown target {target})");
-        }
-    }
-
-    private static long Number(string value, string line) =>
-        GoNumbers.TryParseInt64(value, 10, out var number, out _) ? number : throw Invalid(line);
-
-    private static CtlException Invalid(string line) => Refusal($"invalid txn compare request: {line}");
-
-    private static CtlException Malformed(string what) => Refusal($"malformed comparison: {what}");
-
-    private static CtlException Refusal(string text) =>
-        new(ExitCode.InvalidInput, text)
-        {
-            Hint = "Comparisons come first, such as value(\"key\") = \"text\"; an empty line ends them.",
-        };
 }

@@ -54,6 +54,8 @@ internal static class UserCommands
         var name = call.Arguments[0];
         var password = call.Value(NewUserPasswordFlag);
         var withoutPassword = call.Value(NoPasswordFlag);
+        if (withoutPassword && password.Length > 0)
+            IgnoredInput.Warn(call, "ignoring the password, because --no-password is set", NewUserPasswordFlag.Name);
         var colon = name.IndexOf(':', StringComparison.Ordinal);
         if (!withoutPassword && password.Length == 0 && colon >= 0)
         {

@@ -43,11 +43,17 @@ internal static class WatchCommand
         var display = ValueDisplay.Of(call.Line, call);
         if (call.Value(InteractiveFlag))
         {
+            IgnoredInput.WarnOfArguments(call, call.Arguments, used: 0);
             await InteractiveAsync(call, display);
             return;
         }
 
-        var arguments = WatchArguments.Of(call.Line, Variable(call, "WATCH_KEY"), Variable(call, "WATCH_RANGE_END"));
+        var arguments = WatchArguments.Of(
+            call,
+            call.Line,
+            Variable(call, "WATCH_KEY"),
+            Variable(call, "WATCH_RANGE_END")
+        );
         if (arguments.Conflict is { } conflict)
             throw CtlException.BadArguments(conflict);
         SystemLimits.CheckProgram(arguments.Program, call.Environment.HostSystem);
@@ -74,7 +80,7 @@ internal static class WatchCommand
             var text = await first
                 ?? throw new CtlException(ExitCode.InvalidInput, "error reading watch request line: EOF");
             text = text.TrimEnd('\r');
-            var words = GoWords.Split(text);
+            var words = IgnoredInput.SplitAndWarn(call, text);
             switch (words.FirstOrDefault())
             {
                 case null:
@@ -85,6 +91,7 @@ internal static class WatchCommand
                         watchers.Add(watcher);
                     break;
                 case "progress":
+                    IgnoredInput.WarnOfArguments(call, words[1..], used: 0);
                     foreach (var open in watchers)
                         await open.RequestProgressAsync(call.Stopping);
                     break;
@@ -111,7 +118,7 @@ internal static class WatchCommand
 
         var line = Parse(words);
         display = display?.With(line) ?? ValueDisplay.Of(line, call);
-        var arguments = WatchArguments.Of(line, Variable(call, "WATCH_KEY"), Variable(call, "WATCH_RANGE_END"));
+        var arguments = WatchArguments.Of(call, line, Variable(call, "WATCH_KEY"), Variable(call, "WATCH_RANGE_END"));
         if (arguments.Conflict is { } conflict)
         {
             Complain(call, $"Invalid command {text} ({conflict})");
@@ -256,7 +263,7 @@ internal sealed record WatchArguments(WatchCreateRequest Request, IReadOnlyList<
     /// etcdctl, if three or more words precede `--`, only the first is used. `key` and `end` come from the
     /// environment. If `key` is set, no word may precede `--`; otherwise `end` is ignored.
     /// </summary>
-    public static WatchArguments Of(ParseResult line, string? key, string? end)
+    public static WatchArguments Of(Invocation call, ParseResult line, string? key, string? end)
     {
         var behind = line
             .Tokens.SkipWhile(static token => token.Type != TokenType.DoubleDash)
@@ -275,6 +282,8 @@ internal sealed record WatchArguments(WatchCreateRequest Request, IReadOnlyList<
 
         if (own.Count == 0)
             throw CtlException.BadArguments("bad number of arguments");
+        if (own.Count > 2)
+            IgnoredInput.WarnOfArguments(call, own, used: 1);
         var rangeEnd = own.Count == 2 ? own[1] : "";
         var conflict =
             own.Count == 2 && line.Value(WatchCommand.PrefixFlag)

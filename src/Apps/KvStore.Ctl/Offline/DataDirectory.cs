@@ -31,7 +31,8 @@ internal static class DataDirectory
     {
         var given = Options(call.Line);
         var options = TakeoverFiles.IsTakenOver(new OsFileSystem(), given) ? TakeoverFiles.Converted(given) : given;
-        var files = new OsFileSystem { Owner = FileOwner.ForNewFilesIn(options.StoreDirectory) };
+        var files = new OsFileSystem { Owner = FileOwner.ForNewFilesIn(options.StoreDirectory), ChecksClose = true };
+        MemberData.RefuseUnfinishedRestore(files, options);
         var limit = call.Value(Timeout);
         var started = Stopwatch.GetTimestamp();
         while (true)

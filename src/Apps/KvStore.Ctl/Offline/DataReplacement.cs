@@ -30,8 +30,8 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
     private const string KeptPrefix = "before-";
     private const int RecordBytesMax = 16_384;
 
-    private readonly OsFileSystem _files = new();
-    private readonly string _work = live.DataDirectory + "/restoring";
+    private readonly OsFileSystem _files = new() { ChecksClose = true };
+    private readonly string _work = live.DataDirectory + MemberData.Replacement;
     private readonly bool _hasOwnLog = live.WalDirectory != live.MemberDirectory + "/wal";
 
     /// <summary>
@@ -86,9 +86,10 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
             return Outcome.Unchanged(
                 $"{live.DataDirectory} was already restored from this, at revision {last!.Revision}"
             );
+        var leftovers = new RestoreLeftovers(live);
         if (Outcome.IsDryRun(call))
         {
-            if (!IsUnfinished(last) && FindStaged() is null)
+            if (!IsUnfinished(last) && FindStaged() is null && !leftovers.AreRemovable)
                 CheckLog();
             return Outcome.Changed(
                 Described(plan, isRepeated ? last!.Revision : RequireHigherRevision(last, verify()).Revision)
@@ -101,6 +102,8 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
             return Done(plan, last!);
         using var locks = LocalMember.Hold(_files, live);
         RemoveStaged();
+        if (leftovers.AreRemovable)
+            leftovers.Remove();
         CheckLog();
         return Done(plan, Replace(plan, last, fill));
     }

@@ -31,7 +31,7 @@ internal sealed class ReadOnlyFile : IFile
     public long Length { get; }
 
     /// <summary>Once this token is cancelled, the next read throws.</summary>
-    public CancellationToken Stopping { private get; set; }
+    public CancellationToken Stopping { private get; init; }
 
     /// <summary>The text of the progress line. Bytes that are read twice count twice. Thread-safe.</summary>
     public string Progress() =>

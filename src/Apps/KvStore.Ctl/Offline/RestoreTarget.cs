@@ -64,6 +64,9 @@ internal sealed class RestoreTarget
     public string DataDirectory =>
         this[DataDirFlag] is { Length: > 0 } given ? given : this[FoundingFlags.Name] + ".etcd";
 
+    /// <summary>The WAL directory, one char per byte. Empty if it is in the data directory.</summary>
+    public string WalDirectory => this[WalDirFlag];
+
     public NodeOptions Directories
     {
         get
@@ -72,7 +75,7 @@ internal sealed class RestoreTarget
                 Path.TrimEndingDirectorySeparator(Path.GetFullPath(GoText.ToUnicode(path)));
 
             var options = new NodeOptions { DataDirectory = Full(DataDirectory) };
-            return this[WalDirFlag] is { Length: > 0 } log ? options with { WalDirectory = Full(log) } : options;
+            return WalDirectory is { Length: > 0 } log ? options with { WalDirectory = Full(log) } : options;
         }
     }
 
@@ -85,20 +88,6 @@ internal sealed class RestoreTarget
             : _flags.Value(flag);
 
     /// <summary>
-    /// The target directories of a restore without --replace. Throws etcdutl's errors if they are occupied.
-    /// </summary>
-    public NodeOptions EmptyDirectories()
-    {
-        var data = DataDirectory;
-        var log = this[WalDirFlag];
-        if (Path.Exists(GoText.ToUnicode(data)) && !IsEmptyDirectory(GoText.ToUnicode(data)))
-            throw CtlException.Failure($"data-dir {GoText.Quote(data)} not empty or could not be read");
-        return log.Length > 0 && Path.Exists(GoText.ToUnicode(log))
-            ? throw CtlException.Failure($"wal-dir {GoText.Quote(log)} exists")
-            : Directories;
-    }
-
-    /// <summary>
     /// Call this if the member is restored as a voter. Warns if the data to be replaced is a replica's.
     /// </summary>
     public void WarnIfReadReplica()
@@ -109,22 +98,5 @@ internal sealed class RestoreTarget
             $"warning: {this[FoundingFlags.Name]} is a read replica, but will vote after this restore, so writes may wait for it. "
                 + "To keep it a replica, move it from --initial-cluster to --read-replicas on all members\n"
         );
-    }
-
-    /// <summary>
-    /// A directory with only the fence of a refused start counts as empty. The restored member deletes that file.
-    /// </summary>
-    private static bool IsEmptyDirectory(string path)
-    {
-        try
-        {
-            return Directory
-                .EnumerateFileSystemEntries(path)
-                .All(static entry => Path.GetFileName(entry) == IdentityFile.NameWithoutLog);
-        }
-        catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
-        {
-            return false;
-        }
     }
 }

@@ -29,7 +29,7 @@ internal sealed class SnapshotDownload
         Task<string> Write(Stream file) => download.WriteAsync(client, file, stopping);
         var writing = OutputFiles.IsStream(target)
             ? NamedStream.WriteAsync(target, Write, stopping)
-            : WholeFile.WriteAsync(target, target + Unfinished, Write);
+            : WholeFile.WriteAsync(target, target + Unfinished, Write, stopping);
         return await progress.WhileAsync(writing, download.Shown);
     }
 

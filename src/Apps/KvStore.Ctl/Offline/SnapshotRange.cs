@@ -61,9 +61,8 @@ internal sealed class SnapshotRange(SnapshotKeys keys, RangeRequest request, Sor
         if (request.Key.IsEmpty)
             throw CtlException.Failure(EtcdErrors.EmptyKey.Text);
         var path = call.Value(FileFlag);
-        return SnapshotReading.With(path, "open", (source, file) =>
+        return SnapshotReading.With(call, path, "open", (source, file) =>
         {
-            file.Stopping = call.Stopping;
             var keys = call.Progress.While(() => Open(call, source, path), file.Progress);
             if (request.Revision > keys.Latest.Value)
                 throw CtlException.Failure(EtcdErrors.FutureRevision.Text);

@@ -9,22 +9,15 @@ internal static class SnapshotReading
 {
     private const string Remedy = "take backups with `kvctl snapshot save`";
 
-    /// <summary>
-    /// Opens a snapshot for `read`. `act` is the operation that etcdutl names if the file is missing: `open` or `stat`.
-    /// </summary>
-    public static T With<T>(string path, string act, Func<SnapshotSource, T> read) =>
-        With(path, act, (source, _) => read(source));
-
     /// <summary>Opens the snapshot of the first argument for `read`, which only reads. Shows the progress.</summary>
     public static T WithProgress<T>(Invocation call, string act, Func<SnapshotSource, T> read) =>
-        With(call.Arguments[0], act, (source, file) =>
-        {
-            file.Stopping = call.Stopping;
-            return call.Progress.While(() => read(source), file.Progress);
-        });
+        With(call, call.Arguments[0], act, (source, file) => call.Progress.While(() => read(source), file.Progress));
 
-    /// <summary>Opens a snapshot, and also gives `read` the file, which counts the bytes read.</summary>
-    public static T With<T>(string path, string act, Func<SnapshotSource, ReadOnlyFile, T> read)
+    /// <summary>
+    /// Opens a snapshot for `read`, which also gets the file that counts the bytes read. After a signal, each read
+    /// throws. `act` is the operation that etcdutl names if the file is missing: `open` or `stat`.
+    /// </summary>
+    public static T With<T>(Invocation call, string path, string act, Func<SnapshotSource, ReadOnlyFile, T> read)
     {
         var name = GoText.ToFilePath(path);
         try
@@ -35,7 +28,7 @@ internal static class SnapshotReading
                 );
             if (!File.Exists(name))
                 throw CtlException.Failure($"{act} {path}: no such file or directory");
-            using var file = new ReadOnlyFile(name);
+            using var file = new ReadOnlyFile(name) { Stopping = call.Stopping };
             RefuseRemainsOfEtcd(file, name, path);
             try
             {

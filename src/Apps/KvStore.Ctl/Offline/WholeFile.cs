@@ -4,8 +4,8 @@ using Microsoft.Win32.SafeHandles;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Writes a private file whole or not at all: under another name first, which is synced and then renamed. The directory
-/// is synced last, so that the file survives a loss of power.
+/// Writes a private file whole or not at all: under another name first, which is synced, checked for an error of
+/// its close, and then renamed. The directory is synced last, so that the file survives a loss of power.
 /// </summary>
 /// <remarks>
 /// Two commands may use the same name for their unfinished files, and neither may rename or delete the other's. So the
@@ -16,7 +16,32 @@ internal static class WholeFile
     /// <summary>On Unix, only None makes .NET take an exclusive flock. On Windows, the rename needs Delete.</summary>
     private static FileShare Exclusive => OperatingSystem.IsWindows() ? FileShare.Delete : FileShare.None;
 
-    public static async Task<T> WriteAsync<T>(string target, string part, Func<FileStream, Task<T>> write)
+    /// <summary>Writes under a name of its own, and deletes such files that killed commands have left.</summary>
+    public static Task<T> WriteAsync<T>(string target, Func<FileStream, Task<T>> write, CancellationToken stopping)
+    {
+        var names = WorkNames.Beside(target);
+        foreach (var part in names.Existing().Where(File.Exists))
+        {
+            try
+            {
+                DeleteAbandoned(part);
+            }
+            catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
+            {
+                // The file's command still runs, or the file cannot be deleted. Neither hinders this command.
+            }
+        }
+
+        return WriteAsync(target, names.New(), write, stopping);
+    }
+
+    /// <summary>Writes under the name <paramref name="part"/>.</summary>
+    public static async Task<T> WriteAsync<T>(
+        string target,
+        string part,
+        Func<FileStream, Task<T>> write,
+        CancellationToken stopping
+    )
     {
         T result;
         DeleteAbandoned(part);
@@ -28,12 +53,14 @@ internal static class WholeFile
             try
             {
                 result = await write(file);
-                OutputFiles.Sync(file);
+                stopping.ThrowIfCancellationRequested();
+                OutputFiles.Finish(file);
+                stopping.ThrowIfCancellationRequested();
                 if (!IsStillAt(handle, part))
                     throw new IOException($"{part} was deleted or replaced while it was written; nothing was saved");
-                File.Move(part, target, overwrite: true);
+                Rename(file, part, target);
             }
-            catch when (IsStillAt(handle, part))
+            catch when (handle.IsClosed || IsStillAt(handle, part))
             {
                 File.Delete(part);
                 throw;
@@ -47,6 +74,20 @@ internal static class WholeFile
 
         FileNames.Sync(target);
         return result;
+    }
+
+    private static void Rename(FileStream file, string part, string target)
+    {
+        try
+        {
+            File.Move(part, target, overwrite: true);
+        }
+        catch (Exception refused) when (refused is IOException or UnauthorizedAccessException)
+        {
+            // Some shared folders, such as VirtualBox's, cannot rename an open file. Only there is the lock given up.
+            file.Dispose();
+            File.Move(part, target, overwrite: true);
+        }
     }
 
     /// <summary>Deletes the file of a command that was killed. Throws if its command still holds the lock.</summary>

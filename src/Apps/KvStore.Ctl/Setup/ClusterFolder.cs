@@ -23,6 +23,7 @@ internal sealed class ClusterFolder : IDisposable
     private readonly SortedDictionary<string, string?> _changes = new(StringComparer.Ordinal);
     private readonly bool _isDryRun;
     private readonly bool _existed;
+    private readonly CancellationToken _stopping;
     private DirectoryLock? _lock;
 
     public ClusterFolder(Invocation call)
@@ -33,6 +34,7 @@ internal sealed class ClusterFolder : IDisposable
                 ? Path.GetFullPath(Shown)
                 : throw Outcome.Refusal("--dir needs the name of a folder", ExitCode.BadArguments);
         _isDryRun = Outcome.IsDryRun(call);
+        _stopping = call.Stopping;
         _existed = Directory.Exists(FullPath);
         _lock = _existed ? DirectoryLock.Take(FullPath) : null;
         foreach (var name in _files.List(PathOf(Pending)))
@@ -51,6 +53,8 @@ internal sealed class ClusterFolder : IDisposable
 
     /// <summary>The folder as the user has named it.</summary>
     public string Shown { get; }
+
+    public bool HasChanges => _changes.Count > 0;
 
     public string PathOf(string name) => Path.Combine(FullPath, name);
 
@@ -80,8 +84,13 @@ internal sealed class ClusterFolder : IDisposable
     /// <summary>Writes the staged changes. `unchanged` is the message if there are none.</summary>
     public Outcome Commit(string unchanged)
     {
-        if (_changes.Count == 0)
+        if (!HasChanges)
+        {
+            if (!_isDryRun)
+                FinishEarlierCommand();
             return Outcome.Unchanged(unchanged);
+        }
+
         CheckLinks();
         if (!_isDryRun)
             Write();
@@ -143,8 +152,33 @@ internal sealed class ClusterFolder : IDisposable
                 throw Outcome.Refusal($"another command has just created {Shown}; run this one again");
         }
 
+        FinishEarlierCommand();
+        try
+        {
+            Stage();
+            _stopping.ThrowIfCancellationRequested();
+            Directory.Move(PathOf(Unfinished), PathOf(Pending));
+        }
+        catch
+        {
+            _files.DeleteDirectory(PathOf(Unfinished));
+            if (!_existed && _files.List(FullPath).Count == 0)
+                Directory.Delete(FullPath);
+            throw;
+        }
+
+        FileNames.Sync(PathOf(Pending));
+        MovePending();
+    }
+
+    private void FinishEarlierCommand()
+    {
         MovePending();
         _files.DeleteDirectory(PathOf(Unfinished));
+    }
+
+    private void Stage()
+    {
         CreatePrivate(PathOf(Unfinished));
         foreach (var (name, text) in _changes)
             SmallFiles.Create(
@@ -154,9 +188,6 @@ internal sealed class ClusterFolder : IDisposable
                 owner: null
             );
         FileNames.Sync(PathOf($"{Unfinished}/{_changes.Keys.First()}"));
-        Directory.Move(PathOf(Unfinished), PathOf(Pending));
-        FileNames.Sync(PathOf(Pending));
-        MovePending();
     }
 
     private void MovePending()

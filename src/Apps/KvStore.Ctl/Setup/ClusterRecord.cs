@@ -71,12 +71,17 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
     /// <summary>Regenerates the member files, cluster.json and kvctl.env.</summary>
     public static void Refresh(ClusterFolder folder, FolderAuthority authority, ClusterRecord? record)
     {
-        foreach (var file in MemberFiles(folder, authority, record))
-            folder.Set(file.Name + MemberFile.Suffix, file.ToText());
+        RefreshMemberFiles(folder, authority, record);
         if (record is null)
             return;
         folder.Set(FileName, record.ToText());
         folder.Set(ShellFile.Name, ShellFile.TextOf(folder, record.Members));
+    }
+
+    public static void RefreshMemberFiles(ClusterFolder folder, FolderAuthority authority, ClusterRecord? record)
+    {
+        foreach (var file in MemberFiles(folder, authority, record))
+            folder.Set(file.Name + MemberFile.Suffix, file.ToText());
     }
 
     /// <summary>

@@ -56,9 +56,9 @@ internal sealed class ConfigDirectory : IDisposable
     /// </summary>
     public string? OutdatedWarning { get; set; }
 
-    private string StagedSettings => SettingsPath + ".new";
+    private string StagedSettings => SettingsPath + SmallFiles.Staged;
 
-    private string StagedCertificates => CertificatesPath + ".new";
+    private string StagedCertificates => CertificatesPath + SmallFiles.Staged;
 
     private FileOwner? Owner => _service is null ? null : new FileOwner(0, _service.Ids.Group);
 
@@ -73,10 +73,11 @@ internal sealed class ConfigDirectory : IDisposable
     {
         var hasSettings = settings.Text != Settings.Text;
         var hasCertificates = certificates.Any(file => ReadCertificate(file.Key) != file.Value);
-        if (!hasSettings && !hasCertificates)
-            return [];
         try
         {
+            // Inside the block, so that this also deletes what a killed command has staged.
+            if (!hasSettings && !hasCertificates)
+                return [];
             if (hasCertificates)
                 Stage(certificates);
             Check(settings, hasCertificates);

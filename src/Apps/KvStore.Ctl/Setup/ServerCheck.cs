@@ -6,7 +6,7 @@ using KvStore.Platform.Linux;
 namespace KvStore.Ctl;
 
 /// <summary>Runs `kvstore check`, because only the server knows its settings. It does not read the store.</summary>
-internal sealed partial class ServerCheck(string program)
+internal sealed partial class ServerCheck(string program, CancellationToken stopping)
 {
     public const string Unrecognized = "warning: unrecognized environment variable ";
 
@@ -28,7 +28,7 @@ internal sealed partial class ServerCheck(string program)
             .Prepend(AppContext.BaseDirectory)
             .Select(static folder => Path.Combine(folder, "kvstore"))
             .FirstOrDefault(File.Exists);
-        return program is null ? null : new ServerCheck(program);
+        return program is null ? null : new ServerCheck(program, call.Stopping);
     }
 
     public (bool IsValid, string Output) Run(string settings, string? user)
@@ -71,8 +71,11 @@ internal sealed partial class ServerCheck(string program)
             using var check = Process.Start(
                 new ProcessStartInfo(program, ["check", .. flags]) { RedirectStandardOutput = true }
             )!;
+            using var ending = stopping.Register(check.Kill);
             var output = check.StandardOutput.ReadToEnd();
             check.WaitForExit();
+            // The failure of a check that a signal has ended says nothing about the settings.
+            stopping.ThrowIfCancellationRequested();
             return (check.ExitCode == 0, output);
         }
         catch (Win32Exception failed)

@@ -13,6 +13,8 @@ internal sealed class InputDescriptor(CancellationToken stopping) : Stream
     /// <summary>Reads go here, not to the caller's buffer, because an abandoned read may still write to it.</summary>
     private readonly byte[] _buffer = new byte[64 * 1024];
 
+    private bool _waits = true;
+
     public override bool CanRead => true;
 
     public override bool CanSeek => false;
@@ -30,9 +32,20 @@ internal sealed class InputDescriptor(CancellationToken stopping) : Stream
     public static Stream Open(CancellationToken stopping) =>
         SystemCalls.IsGiven(Input) ? new InputDescriptor(stopping) : Null;
 
+    /// <summary>
+    /// Makes the input end after the bytes that have arrived. False for a terminal: its next line is the shell's.
+    /// </summary>
+    public bool TryStopWaiting()
+    {
+        _waits = SystemCalls.IsTerminal(Input);
+        return !_waits;
+    }
+
     /// <exception cref="OperationCanceledException">A signal ended the read.</exception>
     public override int Read(byte[] buffer, int offset, int count)
     {
+        if (!_waits && !SystemCalls.IsReadable(Input))
+            return 0;
         var read = Task.Run(() => ReadOnce(Math.Min(count, _buffer.Length)), CancellationToken.None);
         Task.WaitAny([read], stopping);
         var length = read.GetAwaiter().GetResult();

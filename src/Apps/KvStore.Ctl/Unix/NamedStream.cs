@@ -18,12 +18,22 @@ internal static class NamedStream
         {
             await using var stream = Open(path);
             var result = await write(stream);
-            using var handle = OutputFiles.DescriptorOf(path) is { } descriptor
-                ? new SafeFileHandle(descriptor, ownsHandle: false)
-                : ((FileStream)stream).SafeFileHandle;
-            OutputFiles.Sync(handle, path);
+            Finish(stream, path);
             return result;
         }
+    }
+
+    /// <summary>Syncs a complete stream from <see cref="Open"/>, and checks its close.</summary>
+    public static void Finish(Stream stream, string path)
+    {
+        if (!OperatingSystem.IsLinux())
+            return;
+        using var given = OutputFiles.DescriptorOf(path) is { } descriptor
+            ? new SafeFileHandle(descriptor, ownsHandle: false)
+            : null;
+        var handle = given ?? ((FileStream)stream).SafeFileHandle;
+        OutputFiles.Sync(handle, path);
+        OutputFiles.CheckClose(handle, path);
     }
 
     /// <summary>Copies a file to the path, and returns its length.</summary>

@@ -1,4 +1,6 @@
 using System.Runtime.InteropServices;
+using KvStore.Platform.Linux;
+using Microsoft.Win32.SafeHandles;
 
 namespace KvStore.Ctl;
 
@@ -54,6 +56,15 @@ internal sealed class OutputDescriptor : Stream
             IsBackground = true,
         };
         attending.Start();
+    }
+
+    /// <summary>Call this after the last write. The caller may have redirected the descriptor to a share.</summary>
+    public static void CheckClose(int descriptor)
+    {
+        if (!SystemCalls.IsGiven(descriptor))
+            return;
+        using var handle = new SafeFileHandle(descriptor, ownsHandle: false);
+        OutputFiles.CheckClose(handle, FormattableString.Invariant($"/dev/fd/{descriptor}"));
     }
 
     public override void Write(byte[] buffer, int offset, int count) => Write(buffer.AsSpan(offset, count));

@@ -67,6 +67,13 @@ internal static class SystemCalls
         _ = Poll(ref asked, 1, -1);
     }
 
+    /// <summary>Whether a read would return without waiting.</summary>
+    public static bool IsReadable(int descriptor)
+    {
+        var asked = new Polled { Descriptor = descriptor, Events = CanRead };
+        return Poll(ref asked, 1, 0) > 0;
+    }
+
     public static void WaitUntilReaderGone(int descriptor)
     {
         var asked = new Polled { Descriptor = descriptor };

@@ -10,11 +10,12 @@ namespace KvStore.EtcdFormat;
 /// </summary>
 public sealed record SnapshotHash(uint Hash, Revision HashRevision, long CompactRevision)
 {
-    private const int RevisionsAtOnce = 100_000;
+    /// <summary>Even the largest values then take under a second, so the caller can cancel in time.</summary>
+    private const int RevisionsAtOnce = 250;
 
     /// <summary>
     /// Hashes a store at a revision (zero: the current one), without changing the store.
-    /// <paramref name="onHashed"/> gets the number of versions so far.
+    /// <paramref name="onHashed"/> gets the number of versions so far, and may throw to cancel.
     /// </summary>
     public static SnapshotHash Of(IOrderedStore store, Revision at, Action<long>? onHashed = null)
     {

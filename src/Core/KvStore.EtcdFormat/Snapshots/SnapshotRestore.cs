@@ -1,3 +1,4 @@
+using System.Linq;
 using KvStore.Mvcc;
 using KvStore.Node;
 using KvStore.Platform;
@@ -12,8 +13,8 @@ namespace KvStore.EtcdFormat;
 /// file. So all of them start at the same entry with the same data, and the first election needs nothing else.
 /// </summary>
 /// <remarks>
-/// The log is created first, and starts after entries that no store contains yet. So a member refuses to start on the
-/// directory until the store is complete and in the catalog, which is a single step (C10).
+/// The log is created first, in a directory with the suffix <see cref="MemberData.UnfinishedLog"/>, on which a member
+/// refuses to start. Renaming that directory is the last step, and completes the restore (C10).
 /// </remarks>
 public static class SnapshotRestore
 {
@@ -55,6 +56,21 @@ public static class SnapshotRestore
         NodeOptions options
     )
     {
+        var revision = Stage(files, stores, trace, fill, founding, options);
+        Commit(files, options);
+        return revision;
+    }
+
+    /// <summary>Does all of a restore but its <see cref="Commit"/>.</summary>
+    public static Revision Stage(
+        IFileSystem files,
+        IOrderedStoreProvider stores,
+        ITraceSink trace,
+        Func<IOrderedStore, Revision> fill,
+        BootstrapPlan founding,
+        NodeOptions options
+    )
+    {
         Check.That(founding.IsFounder, "a snapshot is restored only to start a new cluster");
         // As in etcd, the log starts with one entry for each founding member.
         var index = new LogIndex((ulong)founding.Members.Count);
@@ -75,6 +91,20 @@ public static class SnapshotRestore
             new ForceMarker(files, options).Spend();
         catalog.Adopt(path);
         return revision;
+    }
+
+    /// <summary>Puts the log of a staged restore into place, after which a member can start.</summary>
+    public static void Commit(IFileSystem files, NodeOptions options)
+    {
+        // A start that was refused may have left its lock file.
+        if (files.List(options.WalDirectory).Any(static name => name != "LOCK"))
+            throw new StorageException(
+                StorageFailure.Io,
+                $"{options.WalDirectory} is not empty; choose another --wal-dir"
+            );
+        files.DeleteDirectory(options.WalDirectory);
+        files.Rename(options.WalDirectory + MemberData.UnfinishedLog, options.WalDirectory);
+        files.SyncDirectory(ParentOf(options.WalDirectory));
     }
 
     /// <summary>
@@ -118,18 +148,12 @@ public static class SnapshotRestore
     {
         var identity = new WalIdentity(founding.Cluster, founding.Self);
         var unfinished = options.WalDirectory + MemberData.UnfinishedLog;
-        using (var log = WriteAheadLog.Open(files, unfinished, options.Wal with { Identity = identity }, trace, out _))
-        {
-            log.MarkSnapshot(index, FoundingLog.Term);
-            var term = Term.Max(FoundingLog.Term, founding.TermMin);
-            log.Append(new HardState(term, MemberId.None, index), []);
-            log.Sync();
-        }
-
-        // Between the deletion and the rename there is no log directory. After a crash at that point, the ".part"
-        // directory keeps the member from founding a new cluster (see MemberData).
-        files.DeleteDirectory(options.WalDirectory);
-        files.Rename(unfinished, options.WalDirectory);
-        files.SyncDirectory(options.WalDirectory[..options.WalDirectory.LastIndexOf('/')]);
+        using var log = WriteAheadLog.Open(files, unfinished, options.Wal with { Identity = identity }, trace, out _);
+        log.MarkSnapshot(index, FoundingLog.Term);
+        var term = Term.Max(FoundingLog.Term, founding.TermMin);
+        log.Append(new HardState(term, MemberId.None, index), []);
+        log.Sync();
     }
+
+    private static string ParentOf(string directory) => directory[..Math.Max(directory.LastIndexOf('/'), 1)];
 }

@@ -6,17 +6,20 @@ namespace KvStore.Node;
 
 /// <summary>Checks a member's directories before any of them is opened for writing.</summary>
 /// <remarks>
-/// The log is always durable before the store's catalog is created: when a cluster starts, when a member joins, and
-/// when a snapshot is restored. So a catalog without a log means that the log was lost, since no crash can cause this.
+/// The log is always durable before the store's catalog is created, though a restore gives it its final name last.
+/// So otherwise a catalog without a log means that the log was lost, since no crash can cause this.
 /// If the member started anew, it would forget its votes and the writes that it acknowledged.
 /// </remarks>
 public static class MemberData
 {
     /// <summary>
-    /// The suffix that the log's directory has during a restore, until the log records the snapshot's index. Without
-    /// the suffix, the unfinished log would look like that of a new member without data.
+    /// The suffix that the log's directory has until a restore is complete. Without the suffix, the log would look like
+    /// that of a member whose store is lost.
     /// </summary>
     public const string UnfinishedLog = ".part";
+
+    /// <summary>The folder in the data directory in which a restore builds a member's new data.</summary>
+    public const string Replacement = "/restoring";
 
     /// <summary>
     /// True if the member has run here before. It then continues with its log and needs no bootstrap information.
@@ -30,6 +33,18 @@ public static class MemberData
 
     /// <summary>True if the member has run here before. Unlike the other overload, it never opens the store.</summary>
     public static bool HasLog(IFileSystem files, NodeOptions options) => HasLog(files, options, static () => "data");
+
+    /// <summary>Throws if the member has no log because a restore has not put it into place yet.</summary>
+    public static void RefuseUnfinishedRestore(IFileSystem files, NodeOptions options)
+    {
+        string[] signs = [options.WalDirectory + UnfinishedLog, options.DataDirectory + Replacement];
+        if (Array.Find(signs, files.Exists) is not { } unfinished || WriteAheadLog.Exists(files, options.WalDirectory))
+            return;
+        throw new StorageException(
+            StorageFailure.NotFound,
+            $"{unfinished}: a restore was interrupted, or still runs; run the same restore again, or move the data directory away to give it up"
+        );
+    }
 
     private static string Describe(IFileSystem files, IOrderedStoreProvider stores, NodeOptions options)
     {
@@ -49,14 +64,7 @@ public static class MemberData
     {
         if (WriteAheadLog.Exists(files, options.WalDirectory))
             return true;
-        if (files.Exists(options.WalDirectory + UnfinishedLog))
-        {
-            throw new StorageException(
-                StorageFailure.NotFound,
-                $"{options.WalDirectory}{UnfinishedLog}: restoring a snapshot was interrupted; move the data directory away and run the restore again"
-            );
-        }
-
+        RefuseUnfinishedRestore(files, options);
         if (!files.Exists(StoreCatalog.FileOf(options.StoreDirectory)))
             return false;
         var newest = WriteAheadLog.NewestSegmentOf(files, options.WalDirectory);

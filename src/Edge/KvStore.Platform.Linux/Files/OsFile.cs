@@ -29,6 +29,9 @@ internal sealed class OsFile : IFile
         _waitsForDisk = waitsForDisk;
     }
 
+    /// <inheritdoc cref="OsFileSystem.ChecksClose"/>
+    public bool ChecksClose { private get; init; }
+
     public long Length => Try("measure", static file => RandomAccess.GetLength(file._handle));
 
     public void WriteAt(long offset, ReadOnlySpan<byte> bytes)
@@ -116,6 +119,8 @@ internal sealed class OsFile : IFile
             throw StorageErrors.OfLastCall("sync", _path);
         }
 
+        if (ChecksClose && FileClosing.CloseDuplicate(_handle) is not 0 and var error)
+            throw StorageErrors.OfNumber(error, "close", _path);
         _onSync?.Invoke(TimeProvider.System.GetElapsedTime(start));
     }
 

@@ -40,6 +40,12 @@ public sealed class OsFileSystem : IFileSystem
     public FileOwner? Owner { get; init; }
 
     /// <summary>
+    /// Whether each sync of a file also reports the error of a close (<see cref="OutputFiles.CheckClose"/>). Tools set
+    /// this, because they end soon after they report success.
+    /// </summary>
+    public bool ChecksClose { get; init; }
+
+    /// <summary>
     /// Restricts a new or existing data directory to its owner (0700, CVE-2020-15113), unless this user cannot change
     /// its mode: Kubernetes gives a volume to root, and lets the pod's group write to it.
     /// </summary>
@@ -163,7 +169,9 @@ public sealed class OsFileSystem : IFileSystem
             : throw StorageErrors.OfLastCall("open", path);
 
     private OsFile OpenFile(string path, FileMode mode) =>
-        Guard("open", path, () => new OsFile(OpenHandle(path, mode), path, _onSync, _onWritten, _waitsForDisk));
+        Guard("open", path, () =>
+            new OsFile(OpenHandle(path, mode), path, _onSync, _onWritten, _waitsForDisk) { ChecksClose = ChecksClose }
+        );
 
     private SafeFileHandle OpenHandle(string path, FileMode mode)
     {

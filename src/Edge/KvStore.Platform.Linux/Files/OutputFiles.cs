@@ -86,6 +86,23 @@ public static class OutputFiles
             throw new IOException($"sync {path}: {Marshal.GetLastPInvokeErrorMessage()}");
     }
 
+    /// <summary>Syncs a file that is complete, and checks its close. The stream must not be written again.</summary>
+    public static void Finish(FileStream file)
+    {
+        Sync(file);
+        CheckClose(file.SafeFileHandle, file.Name);
+    }
+
+    /// <summary>
+    /// Throws the error of closing a complete file, which .NET would ignore. A mounted bucket or share uploads the file
+    /// at that moment, and reports a failed upload nowhere else. The caller still disposes the handle.
+    /// </summary>
+    public static void CheckClose(SafeFileHandle file, string path)
+    {
+        if (FileClosing.CloseDuplicate(file) is not 0 and var error)
+            throw new IOException($"close {path}: {Marshal.GetPInvokeErrorMessage(error)}");
+    }
+
     /// <summary>False if the open file was moved or deleted, so that the path no longer leads to it.</summary>
     public static bool IsAt(SafeFileHandle file, string path) => Libc.IsSameFile(file, path);
 }

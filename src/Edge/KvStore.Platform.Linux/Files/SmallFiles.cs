@@ -7,6 +7,12 @@ public static class SmallFiles
 {
     public const UnixFileMode Private = UnixFileMode.UserRead | UnixFileMode.UserWrite;
 
+    /// <summary>
+    /// The suffix of a file or directory that is staged beside the one that it will replace. A leftover with this
+    /// suffix is deleted, so it must not be one that users give their own drafts, such as ".new".
+    /// </summary>
+    public const string Staged = ".kvstore-staged";
+
     private static readonly UTF8Encoding _strict = new(
         encoderShouldEmitUTF8Identifier: false,
         throwOnInvalidBytes: true
@@ -92,7 +98,7 @@ public static class SmallFiles
         if (mode != Private)
             File.SetUnixFileMode(file.SafeFileHandle, mode);
         file.Write(content);
-        OutputFiles.Sync(file);
+        OutputFiles.Finish(file);
     }
 
     /// <summary>Replaces a file atomically and durably.</summary>
@@ -102,8 +108,18 @@ public static class SmallFiles
     /// <summary>Replaces a file atomically and durably.</summary>
     public static void Replace(string path, ReadOnlySpan<byte> content, UnixFileMode mode, FileOwner? owner)
     {
-        Create(path + ".new", content, mode, owner);
-        File.Move(path + ".new", path, overwrite: true);
+        var staged = path + Staged;
+        try
+        {
+            Create(staged, content, mode, owner);
+            File.Move(staged, path, overwrite: true);
+        }
+        catch when (File.Exists(staged))
+        {
+            File.Delete(staged);
+            throw;
+        }
+
         FileNames.Sync(path);
     }
 }

@@ -82,8 +82,8 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
                 return;
             }
 
-            var options = target.EmptyDirectories();
-            restore = command => command.ToDirectory(plan, options);
+            var directory = new NewDataDirectory(call, target);
+            restore = command => command.ToDirectory(plan, directory, target.Directories);
         }
 
         var (done, same) = await OpenedArchive.WithAsync(call, 1, ArchiveUse.Restore, archive =>
@@ -129,6 +129,8 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
         var path = Path.GetFullPath(GoText.ToFilePath(given));
         if (OutputFiles.IsStream(path))
             return path;
+        // A run that was killed after it had renamed the file has left its store, too.
+        WorkDirectory.DeleteAbandoned(WorkNames.Beside(path));
         if (Path.Exists(path))
             throw CtlException.Failure($"{GoText.Quote(given)} exists; choose another name for the snapshot");
         return Directory.Exists(Path.GetDirectoryName(path))
@@ -197,34 +199,10 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
         return new Revision(_replay.Reached.Revision.Value + ChooseBump(highest, _replay.Reached));
     }
 
-    private string ToDirectory(BootstrapPlan plan, NodeOptions options)
+    private string ToDirectory(BootstrapPlan plan, NewDataDirectory directory, NodeOptions options)
     {
-        var created = new List<string>();
-        for (
-            var path = Path.TrimEndingDirectorySeparator(options.DataDirectory);
-            !Path.Exists(path);
-            path = Path.GetDirectoryName(path)!
-        )
-            created.Add(path);
-        try
-        {
-            if (OsFileSystem.PrepareDataDirectory(options.DataDirectory) == DirectoryAccess.Open)
-                call.Errors.Write(WarningLine.Of(DirectoryWarnings.Open, "data-dir", options.DataDirectory));
-            var revision = SnapshotRestore.Run(new OsFileSystem(), Stores(), NoTrace.Instance, Fill, plan, options);
-            SnapshotRestoreCommand.GiveToOwner(call, options);
-            return $"{Restored(revision)} to {GoText.Of(options.DataDirectory)}: member {plan.Self} of cluster {plan.Cluster}";
-        }
-        catch
-        {
-            SnapshotRestoreCommand.RemoveUnfinished(options);
-            foreach (
-                var path in created
-                    .Where(Directory.Exists)
-                    .TakeWhile(static path => !Directory.EnumerateFileSystemEntries(path).Any())
-            )
-                Directory.Delete(path);
-            throw;
-        }
+        var revision = directory.Restore(plan, Fill);
+        return $"{Restored(revision)} to {GoText.Of(options.DataDirectory)}: member {plan.Self} of cluster {plan.Cluster}";
     }
 
     /// <summary>
@@ -233,50 +211,45 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
     /// </summary>
     private string ToSnapshot(string path)
     {
-        var files = new OsFileSystem();
         var isStream = OutputFiles.IsStream(path);
-        var neighbour = isStream ? Path.Combine(Path.GetTempPath(), "kvctl") : path;
-        var work = $"{neighbour}{SnapshotDownload.Unfinished}-{Entropy.NextSeed():x16}";
+        using var work = WorkDirectory.Create(isStream ? WorkNames.InTempFolder("restore") : WorkNames.Beside(path));
+        using var store = Stores().Open(work.Path + "/store");
+        var revision = Fill(store);
+        ArchiveRestore.MarkAsSnapshot(store, _replay.Reached);
+        var image = SnapshotImage.Of(store, () => !call.Stopping.IsCancellationRequested)
+            ?? throw new OperationCanceledException();
+        var whole = isStream ? work.Path + "/snapshot" : path;
         try
         {
-            files.CreateDirectory(work);
-            using var store = Stores().Open(work + "/store");
-            var revision = Fill(store);
-            ArchiveRestore.MarkAsSnapshot(store, _replay.Reached);
-            var image = SnapshotImage.Of(store, () => !call.Stopping.IsCancellationRequested)
-                ?? throw new OperationCanceledException();
-            var written = 0L;
-            archive.ShowProgress(() =>
-                $"{GoNumbers.Size((ulong)Volatile.Read(ref written))} of {GoNumbers.Size((ulong)image.TotalBytes)} written"
-            );
-            using (var file = files.Create(work + "/snapshot"))
-            {
-                foreach (var piece in image.Pieces(PieceBytes))
-                {
-                    call.Stopping.ThrowIfCancellationRequested();
-                    file.WriteAt(written, piece.Span);
-                    Interlocked.Add(ref written, piece.Length);
-                }
-
-                file.Sync();
-            }
-
-            if (isStream)
-            {
-                NamedStream.CopyAsync(work + "/snapshot", path, call.Stopping).GetAwaiter().GetResult();
-            }
-            else
-            {
-                files.Rename(work + "/snapshot", path);
-                FileNames.Sync(path);
-            }
-
-            return $"{Restored(revision)} to the snapshot {GoText.Of(path)}";
+            var part = work.Path + "/part";
+            WholeFile.WriteAsync(whole, part, file => WriteAsync(image, file), call.Stopping).GetAwaiter().GetResult();
         }
-        finally
+        catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
         {
-            files.DeleteDirectory(work);
+            throw Outcome.Refusal(failed.Message);
         }
+
+        if (isStream)
+            NamedStream.CopyAsync(whole, path, call.Stopping).GetAwaiter().GetResult();
+        return $"{Restored(revision)} to the snapshot {GoText.Of(path)}";
+    }
+
+    /// <summary>Completes on the calling thread, which owns the image's store.</summary>
+    private Task<long> WriteAsync(SnapshotImage image, FileStream file)
+    {
+        var written = 0L;
+        archive.ShowProgress(() =>
+            $"{GoNumbers.Size((ulong)Volatile.Read(ref written))} of {GoNumbers.Size((ulong)image.TotalBytes)} written"
+        );
+        foreach (var piece in image.Pieces(PieceBytes))
+        {
+            call.Stopping.ThrowIfCancellationRequested();
+            file.Write(piece.Span);
+            OutputFiles.BeginWriteBack(file);
+            Interlocked.Add(ref written, piece.Length);
+        }
+
+        return Task.FromResult(written);
     }
 
     private Revision Fill(IOrderedStore store)

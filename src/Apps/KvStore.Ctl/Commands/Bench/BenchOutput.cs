@@ -66,10 +66,21 @@ internal sealed class BenchOutput : IDisposable
 
     private void Page(params LoadResult[] results)
     {
+        if (ReportOf(_call) is not { Length: > 0 } path)
+            return;
+        var page = Encoding.UTF8.GetBytes(BenchPage.Of(results));
         if (_reportPipe is not null)
-            _reportPipe.Write(Encoding.UTF8.GetBytes(BenchPage.Of(results)));
-        else if (ReportOf(_call) is { Length: > 0 } file)
-            File.WriteAllText(file, BenchPage.Of(results));
+        {
+            _reportPipe.Write(page);
+            NamedStream.Finish(_reportPipe, path);
+            return;
+        }
+
+        // Write in place, because the file may be writable although its folder is not.
+        using var file = new FileStream(path, FileMode.Create, FileAccess.Write, FileShare.Read, bufferSize: 0);
+        file.Write(page);
+        OutputFiles.Finish(file);
+        FileNames.Sync(FileNames.FollowLinks(path));
     }
 
     /// <summary>

@@ -69,8 +69,9 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
         var snapshot = GoText.ToFilePath(call.Value(SnapshotRange.FileFlag));
         if (snapshot.Length > 0 && FileNames.FollowLinks(snapshot) == target)
             throw CtlException.BadArguments("--output and --snapshot name the same file");
-        var part = $"{target}{SnapshotDownload.Unfinished}-{Guid.NewGuid():N}";
-        return WholeFile.WriteAsync(target, part, async file =>
+        return WholeFile.WriteAsync(target, WriteAsync, call.Stopping);
+
+        async Task<string> WriteAsync(FileStream file)
         {
             await using var text = new StreamWriter(file, Encoding.Latin1, leaveOpen: true);
             var export = new ExportCommand(call, prefix, text);
@@ -80,7 +81,7 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
                     "no key matches, so the file of --output was not replaced. To insist, delete it first"
                 );
             return summary;
-        });
+        }
     }
 
     private static async Task<string> ExportToStreamAsync(Invocation call, ByteString prefix, Stream stream)
@@ -171,7 +172,11 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
     {
         var leases = snapshot.Keys.LeaseSeconds();
         foreach (var pair in snapshot.Pairs)
+        {
+            call.Stopping.ThrowIfCancellationRequested();
             _writer.Add(pair, leases.GetValueOrDefault(pair.Lease));
+        }
+
         return snapshot.At.Value;
     }
 

@@ -91,7 +91,11 @@ internal static class CertCommands
         using var folder = new ClusterFolder(call);
         var authority = new FolderAuthority(folder, call);
         change(authority);
-        ClusterRecord.Refresh(folder, authority, ClusterRecord.Read(folder));
+        var record = ClusterRecord.Read(folder);
+        ClusterRecord.RefreshMemberFiles(folder, authority, record);
+        // A job hands out the files after "changed". Another release's wording of kvctl.env is no reason for that.
+        if (folder.HasChanges)
+            ClusterRecord.Refresh(folder, authority, record);
         return WithExpiry(folder.Commit(unchanged), authority);
     }
 
