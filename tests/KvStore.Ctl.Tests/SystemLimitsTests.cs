@@ -12,6 +12,7 @@ public sealed class SystemLimitsTests
     [InlineData("archive restore file:///none --data-dir DIR", "archive restore")]
     [InlineData("archive restore file:///none --to-snapshot DIR", "archive restore")]
     [InlineData("defrag --data-dir DIR", "defrag --data-dir")]
+    [InlineData("export --data-dir DIR", "export --data-dir")]
     [InlineData("hashkv DIR", "hashkv")]
     [InlineData("member configure --config-dir DIR", "member configure")]
     [InlineData("member install --config-dir DIR file", "member install")]

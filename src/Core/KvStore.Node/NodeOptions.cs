@@ -29,6 +29,12 @@ public sealed record NodeOptions
     public bool ForcesNewCluster { get; init; }
 
     /// <summary>
+    /// With <see cref="ForcesNewCluster"/>, apply the whole log, but remove no member. This lets a tool read the data of
+    /// a member that was itself removed.
+    /// </summary>
+    public bool KeepsMembers { get; init; }
+
+    /// <summary>
     /// A forced cluster begins in this term or a higher one, because the removed members may have reached terms that
     /// this member has not heard of (see <see cref="RestoreClock"/>).
     /// </summary>

@@ -29,8 +29,6 @@ public sealed class RescueTests : IDisposable
     [Fact]
     public async Task Directory_OfOneMemberOfThree_WithAuthentication_IsExported_AndStaysUnchanged()
     {
-        var probe = await ChildProcess.RunAsync("unshare", ["-rn", "true"]);
-        Assert.SkipWhen(probe.ExitCode != 0, "this user cannot make a namespace");
         // The writes below are not repeated, so a short stall must not cause an election.
         using var cluster = await ProcessCluster.StartAsync(new() { Flags = static _ => ["--election-timeout=5000"] });
         var member = cluster.Members[0];
@@ -43,14 +41,42 @@ public sealed class RescueTests : IDisposable
         var checksums = $"find '{kept}' -type f -exec sha256sum {{}} + | sort";
         var before = await _machine.ShellAsync(checksums);
 
-        // The block needs root, which a user namespace provides.
-        await File.WriteAllTextAsync(_machine.PathOf("block"), Block("rescue-directory"));
-        await _machine.ShellAsync($"KEPT='{kept}' KVCTL_USER=root KVCTL_PASSWORD=pw unshare -r bash block");
+        await _machine.ShellAsync($"KEPT='{kept}'\n{Block("rescue-directory")}");
 
         var exported = await File.ReadAllLinesAsync(_machine.PathOf("kept.jsonl"));
         exported.Should().Contain("""{"key":"lost","value":"old"}""");
-        (await _machine.ShellAsync("tail -n 1 rescue/log")).Should().Contain("\"stopped\"");
         (await _machine.ShellAsync(checksums)).Should().Be(before);
+    }
+
+    [Fact]
+    public async Task Directory_OfAMemberThatWasRemovedWhileItRan_IsExported_AsTheClusterExportsIt()
+    {
+        using var cluster = await ProcessCluster.StartAsync(
+            new() { Members = 2, Flags = static _ => ["--election-timeout=5000", "--strict-reconfig-check=false"] }
+        );
+        var removed = await cluster.LeaderAsync();
+        var ctl = cluster.Ctl(removed);
+        var lease = (await ctl.SucceedAsync("lease", "grant", "3600")).Split(' ')[1];
+        foreach (var command in new[] { "put a/1 old", "put a/1 new", $"put a/2 held --lease={lease}", "put b other" })
+            await ctl.SucceedAsync(command.Split(' '));
+        string[] export = ["export", "a/", "--data-dir", cluster.Folder(removed.Name)];
+        (await Kvctl.Plain.RunAsync(export)).Errors.Should().Contain("a running member uses");
+        var past = await ctl.SucceedAsync("export", "a/", "--rev=2");
+        await ctl.RunAsync("member", "remove", removed.Name);
+        await Until.TrueAsync(() => removed.Process.HasExited);
+
+        var exported = await Kvctl.Plain.SucceedAsync(export);
+
+        exported
+            .Split('\n')[1..3]
+            .Should()
+            .Equal(
+                """{"key":"a/1","value":"new"}""",
+                $$"""{"key":"a/2","value":"held","lease":"{{lease}}","ttl":3600}"""
+            );
+        exported.Should().NotContain("other");
+        (await Kvctl.Plain.SucceedAsync([.. export, "--rev=2"])).Should().Be(past);
+        (await Kvctl.Plain.RunAsync([.. export, "--rev=99"])).Errors.Should().Contain("future revision");
     }
 
     [Theory]
@@ -59,17 +85,13 @@ public sealed class RescueTests : IDisposable
     [InlineData("kept/data/member/wal")]
     public async Task Directory_WithoutAMembersData_Fails_AndExportsNothing(string folder)
     {
-        var probe = await ChildProcess.RunAsync("unshare", ["-rn", "true"]);
-        Assert.SkipWhen(probe.ExitCode != 0, "this user cannot make a namespace");
         Directory.CreateDirectory(_machine.PathOf(folder));
-        await File.WriteAllTextAsync(_machine.PathOf("block"), Block("rescue-directory"));
 
-        var result = await _machine.AttemptAsync("KEPT=kept unshare -r bash block");
+        var result = await _machine.AttemptAsync($"KEPT=kept\n{Block("rescue-directory")}");
 
         result.ExitCode.Should().NotBe(0);
         result.Errors.Should().Contain("kept/member/wal");
         Path.Exists(_machine.PathOf("kept.jsonl")).Should().BeFalse();
-        Path.Exists(_machine.PathOf("rescue")).Should().BeFalse("the block must work when it is run again");
     }
 
     public void Dispose() => _machine.Dispose();

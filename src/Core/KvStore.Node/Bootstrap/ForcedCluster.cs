@@ -32,6 +32,8 @@ internal static class ForcedCluster
     {
         var applier = starting.Applier;
         var (hasSkipped, committed) = ApplyAll(recovered, starting, options);
+        if (options.KeepsMembers)
+            return new Former(applier.State, applier.Cluster.Members, HadOthers: false);
         var change = Change(recovered.Identity.Member, applier.Cluster.Members);
         var isChanged = change.Steps.Count > 0 || applier.Cluster.Members.IsJoint;
         var former = new Former(applier.State, applier.Cluster.Members, isChanged);

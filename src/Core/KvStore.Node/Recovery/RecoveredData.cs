@@ -92,7 +92,7 @@ public sealed class RecoveredData : IDisposable
     /// <summary>Null unless the store's values are read around damage.</summary>
     internal ReadableValues? Values { get; set; }
 
-    private MvccReader Keys => _restored.Store.Mvcc.Writer;
+    internal MvccReader Keys => _restored.Store.Mvcc.Writer;
 
     /// <exception cref="StorageException">The data is damaged, or its member was removed.</exception>
     public static RecoveredData Open(

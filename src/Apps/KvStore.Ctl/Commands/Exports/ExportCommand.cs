@@ -11,7 +11,7 @@ using KvStore.StateMachine;
 
 namespace KvStore.Ctl;
 
-/// <summary>`kvctl export`: writes the keys of one revision, from a cluster, a snapshot or the archive.</summary>
+/// <summary>`kvctl export`: writes the keys of one revision, from a cluster, the archive or files.</summary>
 internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWriter output)
 {
     private readonly ExportWriter _writer = new(output, prefix);
@@ -27,8 +27,20 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
         new("export", "Writes the keys of a prefix as lines of JSON, which `import` loads", "[prefix]")
         {
             Example = "/app/ --output app.jsonl",
-            Flags = () => [ArchiveFlag, .. OpenedArchive.Flags, AtFlag, OutputFlag, RevFlag, .. SnapshotRange.Flags],
-            FileFlags = () => [ArchiveFlag, SnapshotRange.FileFlag],
+            Flags = () =>
+                [
+                    ArchiveFlag,
+                    .. OpenedArchive.Flags,
+                    AtFlag,
+                    DataDirectory.Flag,
+                    OutputFlag,
+                    RevFlag,
+                    .. SnapshotRange.Flags,
+                    DataDirectory.WalFlag,
+                ],
+            FileFlags = () => [ArchiveFlag, DataDirectory.Flag, SnapshotRange.FileFlag],
+            Needs = Needs.Store,
+            NeedsOnlyWith = () => DataDirectory.Flag,
             Effect = Effect.Reads,
             Formats = Formats.Ignored,
             Run = RunAsync,
@@ -38,8 +50,10 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
     {
         var flags = call.Line;
         call.RequireArguments(0, 1, "export command accepts one prefix, and prints the keys; --output names a file");
-        if (flags.IsGiven(ArchiveFlag) && flags.IsGiven(SnapshotRange.FileFlag))
-            throw CtlException.Conflict("--archive", "--snapshot");
+        Flag[] sources = [ArchiveFlag, DataDirectory.Flag, SnapshotRange.FileFlag];
+        if (Array.FindAll(sources, flags.IsGiven) is [var one, var other, ..])
+            throw CtlException.Conflict($"{one}", $"{other}");
+        RequireSource(flags, DataDirectory.Flag, DataDirectory.WalFlag);
         RequireSource(flags, ArchiveFlag, OpenedArchive.KeyFileFlag, AtFlag, OpenedArchive.HistoryFlag);
         RequireSource(flags, SnapshotRange.FileFlag, SnapshotRange.SkipHashCheckFlag);
         var prefix = GoText.ToBytes(call.Arguments.FirstOrDefault(""));
@@ -47,10 +61,13 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
             flags.IsGiven(OutputFlag) && flags.Value(OutputFlag) is not "-" and var path
                 ? await ExportToFileAsync(call, prefix, GoText.ToFilePath(path))
                 : await new ExportCommand(call, prefix, call.Output).ExportAsync();
-        call.Errors.Write(summary);
+        call.Errors.Write(summary.Line);
+        // The keys that could be read are written, but a script must not take them for all.
+        if (summary.Gap is { } gap)
+            throw CtlException.Failure(GoText.Of($"the export is written, but lacks {gap}"));
     }
 
-    private static Task<string> ExportToFileAsync(Invocation call, ByteString prefix, string path)
+    private static Task<Summary> ExportToFileAsync(Invocation call, ByteString prefix, string path)
     {
         if (path.Length == 0 || Directory.Exists(path))
             throw CtlException.BadArguments("--output needs the name of a regular file, a pipe or a device");
@@ -84,7 +101,7 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
         }
     }
 
-    private static async Task<string> ExportToStreamAsync(Invocation call, ByteString prefix, Stream stream)
+    private static async Task<Summary> ExportToStreamAsync(Invocation call, ByteString prefix, Stream stream)
     {
         await using var text = new StreamWriter(stream, Encoding.Latin1, leaveOpen: true);
         return await new ExportCommand(call, prefix, text).ExportAsync();
@@ -96,8 +113,7 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
             throw CtlException.BadArguments($"{given} needs {source}");
     }
 
-    /// <summary>Returns the line for standard error.</summary>
-    private async Task<string> ExportAsync()
+    private async Task<Summary> ExportAsync()
     {
         var range = KeyRange.Prefix(prefix.ToByteArray());
         var request = new RangeRequest
@@ -109,6 +125,7 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
         // On a terminal, the progress line would mix with the keys.
         var showsProgress = !call.Environment.PrintsToTerminal || output != call.Output;
         long revision;
+        string? gap = null;
         if (call.IsGiven(ArchiveFlag))
         {
             var url = (call.Value(ArchiveFlag), IsDefault: false);
@@ -120,6 +137,14 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
                 showsProgress ? call.Progress.While(() => FromSnapshot(snapshot), Progress) : FromSnapshot(snapshot)
             );
         }
+        else if (call.IsGiven(DataDirectory.Flag))
+        {
+            var directory = new DirectoryExport(call, _writer);
+            revision = showsProgress
+                ? call.Progress.While(() => directory.Run(request), Progress)
+                : directory.Run(request);
+            gap = directory.Gap;
+        }
         else
         {
             var work = Task.Run(() => FromClusterAsync(request));
@@ -130,7 +155,7 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
         var advice = call.IsGiven(OutputFlag) ? "" : "; to name a file, use --output";
         if (_writer.Count == 0 && !prefix.IsEmpty)
             call.Errors.Write(WarningLine.Of($"no key has this prefix{advice}", "prefix", prefix.ToStringUtf8()));
-        return $"{Progress()}, at revision {Rows.Number(revision)}\n";
+        return new Summary($"{Progress()}, at revision {Rows.Number(revision)}\n", gap);
     }
 
     private string Progress() => $"keys exported: {Rows.Number(_writer.Count)}";
@@ -206,4 +231,7 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
         else
             leases[lease] = StateTables.SecondsLeftOf(record.Value.Span);
     }
+
+    /// <summary>The line for standard error, and what the export lacks because of damage.</summary>
+    private sealed record Summary(string Line, string? Gap);
 }

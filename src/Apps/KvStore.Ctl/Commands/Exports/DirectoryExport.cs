@@ -1,0 +1,124 @@
+using KvStore.EtcdFormat;
+using KvStore.Node;
+using KvStore.Platform;
+using KvStore.Platform.Linux;
+using KvStore.Primitives;
+using KvStore.Protocol;
+using KvStore.Protocol.Etcd;
+using KvStore.RocksDb;
+
+namespace KvStore.Ctl;
+
+/// <summary>
+/// Answers `export --data-dir` from a stopped member's store and log, as `member recover` reads them. It changes no
+/// file, and leaves out what damage has made unreadable.
+/// </summary>
+internal sealed class DirectoryExport(Invocation call, ExportWriter writer)
+{
+    private readonly OsFileSystem _files = new();
+    private readonly NodeOptions _given = LocalMember.GivenDirectories(call);
+    private long _lostKeys;
+
+    /// <summary>What the export lacks because of damage, or null.</summary>
+    public string? Gap { get; private set; }
+
+    /// <summary>Writes the keys of the request's range, and returns their revision.</summary>
+    public long Run(RangeRequest request)
+    {
+        if (call.Value(DataDirectory.Flag).Length == 0)
+            throw CtlException.BadArguments("--data-dir needs the name of a directory");
+        try
+        {
+            using var locks = TryHold();
+            using var data = Open();
+            return Write(data, request).Value;
+        }
+        catch (StorageException failed)
+        {
+            throw CtlException.Failure(GoText.Of(failed.Message));
+        }
+    }
+
+    /// <summary>Files that cannot be locked, as on a disk that is mounted read-only, can still be read.</summary>
+    private MemberLocks? TryHold()
+    {
+        try
+        {
+            return LocalMember.Hold(_files, _given);
+        }
+        catch (StorageException failed)
+        {
+            Warn($"{failed.Message}; make sure that no member runs on this directory");
+            return null;
+        }
+    }
+
+    private RecoveredData Open()
+    {
+        if (TakeoverFiles.Find(_files, _given) == DirectoryOwner.Etcd)
+            throw Outcome.Refusal(
+                $"{_given.DataDirectory} has the data of etcd; export its database with --snapshot {_given.StoreDirectory}/db"
+            );
+        var own = TakeoverFiles.InUse(_files, _given);
+        if (!MemberData.HasLog(_files, own))
+            throw Outcome.Refusal(
+                $"there is no member's log in {own.WalDirectory}; give the directory that has the folder member, and any --wal-dir"
+            );
+        var source = new RecoverySource(_files, own with { KeepsMembers = true })
+        {
+            OpenForReading = RocksOrderedStore.OpenForReading,
+            OpenIncomplete = RocksOrderedStore.OpenIncomplete,
+            Observe = static () => null,
+            OnStep = call.Stopping.ThrowIfCancellationRequested,
+        };
+        return source.Open();
+    }
+
+    private Revision Write(RecoveredData data, RangeRequest request)
+    {
+        var keys = new RecoveredKeys(data);
+        var at = request.Revision > 0 ? new Revision(request.Revision) : data.Revision;
+        if (at > data.Revision)
+            throw CtlException.Failure(EtcdErrors.FutureRevision.Text);
+        if (at < keys.Compacted)
+            throw CtlException.Failure(EtcdErrors.Compacted.Text);
+        if (data.Damage is { } damage)
+            Warn($"the store is damaged: {damage}");
+        if (data.LostEnd is { } cut)
+            Warn($"{cut}; the export lacks any writes that were there");
+
+        var leases = keys.LeaseSeconds();
+        keys.Read(
+            request.Key.Span,
+            request.RangeEnd.Span,
+            at,
+            pair =>
+            {
+                call.Stopping.ThrowIfCancellationRequested();
+                writer.Add(pair, leases.GetValueOrDefault(pair.Lease));
+            },
+            ReportLost
+        );
+        Gap = GapOf(data);
+        return at;
+    }
+
+    private void ReportLost(ReadOnlySpan<byte> key)
+    {
+        call.Stopping.ThrowIfCancellationRequested();
+        call.Errors.Write($"lost key: {GoText.Quote(GoText.OfBytes(key))}\n");
+        _lostKeys++;
+    }
+
+    private string? GapOf(RecoveredData data)
+    {
+        var gaps = new List<string>();
+        if (_lostKeys > 0)
+            gaps.Add($"the keys that are listed as lost ({Rows.Number(_lostKeys)})");
+        if (data.FirstSkipped is { } first)
+            gaps.Add($"the writes from entry {first} of the log on, whose keys have older values");
+        return gaps.Count == 0 ? null : string.Join(", and ", gaps);
+    }
+
+    private void Warn(string text) => call.Errors.Write(GoText.Of($"warning: {TopText.Printable(text)}\n"));
+}
