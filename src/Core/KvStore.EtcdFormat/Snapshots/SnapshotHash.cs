@@ -24,7 +24,8 @@ public sealed record SnapshotHash(uint Hash, Revision HashRevision, long Compact
             throw new StorageException(StorageFailure.NotFound, "mvcc: required revision is a future revision");
         if (at > Revision.Zero && at < history.Compacted)
             throw new StorageException(StorageFailure.NotFound, "mvcc: required revision has been compacted");
-        var hash = history.BeginHash(at);
+        // As at a running member, a negative revision means the latest one.
+        var hash = history.BeginHash(at > Revision.Zero ? at : Revision.Zero);
         for (long hashed = RevisionsAtOnce; !hash.Next(RevisionsAtOnce); hashed += RevisionsAtOnce)
             onHashed?.Invoke(hashed);
 
