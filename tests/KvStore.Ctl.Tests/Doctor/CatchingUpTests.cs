@@ -82,12 +82,12 @@ public sealed class CatchingUpTests : IDisposable
                     .Select(name => $"kvstore_catch_up_{name}{{member=\"{id}\"}} ")
                     .Append($"kvstore_catch_up_elapsed_seconds{{member=\"{id}\",stage=\"snapshot\"}} ")
             );
-        using var survey = new MemberSurvey(client);
-        var console = new ClusterSample(1, default, await survey.AskAsync(_patience.Token), [], Error: null).State()[
-            "members"
-        ]![0]!;
-        console["catchUp"]!["text"]!.ToString().Should().MatchRegex($"^is catching up: {Figures}");
-        console["error"]!.ToString().Should().Be("the member serves clients when it has caught up");
+        await using (var console = await RunningConsole.StartAsync(endpoint))
+        {
+            var shown = (await console.CallAsync("cluster", new { }))["members"]![0]!;
+            shown["health"]!.ToString().Should().Be("catching up");
+            shown["detail"]!.ToString().Should().MatchRegex($"^is catching up: {Figures}");
+        }
 
         // Breaks the peer links in both directions. Otherwise the new member would reconnect from its side.
         back.Set(LinkFault.Resets);

@@ -95,6 +95,22 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
     }
 
     [Fact]
+    public void Stores_ThatAreAllDamaged_AreExportedBeforeAnyMemberStops()
+    {
+        var members = new ulong[] { 1, 2, 3 }.Select(id =>
+            Listed(id, isUp: true) with
+            {
+                Reading = Sound(id) with { Metrics = Page(("kvstore_store_damaged", 1)) },
+            }
+        );
+
+        AdviceOf(JudgeListed([.. members]), "StoreDamaged")
+            .Should()
+            .MatchRegex("^Start all members.*stop none yet.*`kvctl export .*`kvctl member recover`")
+            .And.NotContain("member remove");
+    }
+
+    [Fact]
     public void Disk_ThatHasJustBecomeSlow_IsFoundAfterAMillionFastSyncs()
     {
         const string Syncs = "etcd_disk_wal_fsync_duration_seconds";

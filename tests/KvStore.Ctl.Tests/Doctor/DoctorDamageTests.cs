@@ -31,6 +31,7 @@ public sealed class DoctorDamageTests : IDisposable
 
         var found = await UntilAsync(["StoreDamaged"], member.Endpoint, Usual);
         found.Status.Should().Be("critical");
+        found.AdviceOf("StoreDamaged").Should().MatchRegex("--dry-run.*kvctl export.*Then recover");
     }
 
     [Theory]

@@ -4,6 +4,7 @@ using KvStore.Grpc;
 using KvStore.Grpc.Server;
 using KvStore.Grpc.Testing;
 using KvStore.Protocol.Etcd;
+using KvStore.Protocol.Tops;
 
 namespace KvStore.Ctl.Tests;
 
@@ -16,7 +17,8 @@ internal static class StubMember
         RpcMethod[] methods =
         [
             .. RpcReflection
-                .Descriptor.Services.SelectMany(static service => service.Methods)
+                .Descriptor.Services.Concat(TopReflection.Descriptor.Services)
+                .SelectMany(static service => service.Methods)
                 .Where(static method => !method.IsServerStreaming)
                 .Select(RpcMethod.From),
         ];

@@ -1,4 +1,5 @@
 using KvStore.Grpc;
+using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
@@ -31,6 +32,9 @@ internal static class MemberNames
         }
         catch (GrpcException failed) when (!failed.IsOfLogIn && !call.Stopping.IsCancellationRequested)
         {
+            // Without a majority, a right name must fail as its ID does, and not as a bad argument.
+            if (!isHex && ConnectionFailure.Of(failed) is null && await IsKnownLocallyAsync(call, word))
+                throw;
             cause = $"cannot look up this name: {MemberReading.Words(failed)}";
         }
 
@@ -51,5 +55,12 @@ internal static class MemberNames
             return fitting.FirstOrDefault();
         var ids = string.Join(" or ", fitting.Select(static member => $"{member.ID:x16}"));
         throw CtlException.BadArguments($"several members have the name {word}; use the ID: {ids}");
+    }
+
+    /// <summary>Whether the answering member knows this name. Its list needs no majority, but may be out of date.</summary>
+    private static async Task<bool> IsKnownLocallyAsync(Invocation call, string word)
+    {
+        var (listed, _) = await MemberVisit.TryAsync(call.Client.Cluster.ListAsync(new(), call.Stopping));
+        return listed is not null && Find(listed.Members, word) is not null;
     }
 }

@@ -22,7 +22,7 @@ internal static class MemberRelease
     /// <summary>
     /// Returns the release, one char per byte. Empty if the server names none (etcd), or its port serves only gRPC.
     /// </summary>
-    public static async Task<string> ReadAsync(Invocation call, string endpoint, bool isQuiet = false)
+    public static async Task<string> ReadAsync(Invocation call, string endpoint)
     {
         var options = call.ClientOptions;
         using var channel = new GrpcChannel(
@@ -51,10 +51,9 @@ internal static class MemberRelease
         catch (Exception failed) when (failed is GrpcException or JsonException)
         {
             call.Stopping.ThrowIfCancellationRequested();
-            if (!isQuiet)
-                call.Errors.Write(
-                    $"Failed to get the release of endpoint {endpoint} from /version ({GoText.Of(failed.Message)})\n"
-                );
+            call.Errors.Write(
+                $"Failed to get the release of endpoint {endpoint} from /version ({GoText.Of(failed.Message)})\n"
+            );
             return "";
         }
     }

@@ -12,15 +12,9 @@ internal sealed class StatusCommand(ExaminedCluster cluster)
 {
     private const int Columns = 80;
     private const string Gap = "  ";
-    private const string Healthy = "healthy";
 
     /// <summary>Enough for a release with a suffix. It leaves a name at least 12 columns.</summary>
     private const int ReleaseWidthMax = 16;
-
-    private readonly List<StatusResponse> _statuses =
-    [
-        .. cluster.Readings.Select(static reading => reading.Status).OfType<StatusResponse>(),
-    ];
 
     public static CtlCommand Definition { get; } =
         new("status", "Shows each member's role, health, release, size and lag")
@@ -45,39 +39,28 @@ internal sealed class StatusCommand(ExaminedCluster cluster)
 
     private Report Read()
     {
-        var alarms = Alarms();
+        var alarms = cluster.Alarms.ToList();
         List<Row> rows =
-            cluster.Members.Count > 0
-                ? [.. cluster.Members.Select(member => RowOf(member, alarms))]
-                : [.. cluster.Strays.Select(stray => RowOf(stray, alarms))];
+            cluster.Members.Count > 0 ? [.. cluster.Members.Select(RowOf)] : [.. cluster.Strays.Select(RowOf)];
         List<string> problems =
         [
             .. alarms.Select(TextOf),
             .. cluster.Members.Count > 0 ? StrayProblems() : ListProblems(),
         ];
         var archive = Archive();
-        var isServing = alarms.Count == 0 && cluster.Readings.Any(Serves);
+        // A learner alone cannot show whether its cluster serves, so it is no reason for an alarm.
+        var isLoneLearner = cluster.Members.Count == 0 && rows.Exists(static row => row.IsHealthy);
+        var isServing = alarms.Count == 0 && (cluster.Readings.Any(Serves) || isLoneLearner);
         var isSound =
             problems.Count == 0
-            && rows.TrueForAll(static row => row.Health == Healthy)
+            && rows.TrueForAll(static row => row.IsHealthy)
             && archive is not { Problem.Length: > 0 };
         Severity? severity =
             !isServing ? Severity.Critical
             : !isSound ? Severity.Warning
             : null;
-        var revision = _statuses.Max(static status => (long?)status.Header.Revision);
-        return new Report(severity, revision, rows, problems, archive);
-    }
-
-    private List<(AlarmType Type, ulong Member)> Alarms()
-    {
-        var reported = cluster
-            .Readings.SelectMany(static reading => reading.Conditions.Alarms)
-            .Select(static alarm => ((AlarmType)alarm.Type, alarm.Member));
-        var listed = cluster
-            .Readings.SelectMany(static reading => reading.Alarms)
-            .Select(static alarm => (alarm.Alarm, alarm.MemberID));
-        return [.. reported.Union(listed)];
+        var revision = cluster.Statuses.Max(static status => (long?)status.Header.Revision);
+        return new Report(severity, revision, rows, problems, archive, HasMembers: cluster.Members.Count > 0);
     }
 
     private string TextOf((AlarmType Type, ulong Member) alarm) =>
@@ -98,110 +81,72 @@ internal sealed class StatusCommand(ExaminedCluster cluster)
 
     /// <summary>The member that writes the archive knows its lag best.</summary>
     private ArchiveStatus? Archive() =>
-        _statuses
-            .Select(static status => status.Archive)
+        cluster
+            .Statuses.Select(static status => status.Archive)
             .OfType<ArchiveStatus>()
             .MinBy(static archive => (!archive.IsWriter, archive.LagMs));
 
-    private Row RowOf(ExaminedMember examined, List<(AlarmType Type, ulong Member)> alarms)
+    private Row RowOf(ExaminedMember examined)
     {
         var member = examined.Member;
-        var reading = examined.HasAnswered ? examined.Reading : null;
-        var (health, detail) = (cluster.CatchUpOf(member.ID), reading) switch
-        {
-            ({ Problem.Length: > 0 } stuck, _) => ("stuck", stuck.Text),
-            ({ } behind, _) => ("catching up", behind.Text),
-            (_, null) when member.ClientURLs.Count == 0 => ("unstarted", $"expected at {UrlsOf(member)}"),
-            (_, null) => ("unreachable", WhyUnreachable(examined.Reading)),
-            _ when cluster.HasSeceded(examined) => ("split", "it has left the others, and is a cluster of its own"),
-            _ => HealthOf(reading, alarms),
-        };
+        var reading = examined.OwnReading;
         var role =
             member.IsReadReplica ? "read replica"
             : member.IsLearner ? "learner"
             : RoleOfVoter(member.ID, reading);
         var isNameShared = cluster.Members.Count(other => other.Member.Name == member.Name) > 1;
         var label = isNameShared && member.Name.Length > 0 ? $"{member.Name} {member.ID:x}" : cluster.NameOf(member.ID);
-        return new Row(label, member.Name, member.ID, role, health, detail, reading, LagOf(reading));
+        return new Row(
+            label,
+            member.Name,
+            member.ID,
+            role,
+            MemberVerdict.Of(cluster, examined),
+            reading,
+            LagOf(reading)
+        );
     }
 
     /// <summary>The row of an endpoint, if no endpoint has listed the members.</summary>
-    private Row RowOf(MemberReading reading, List<(AlarmType Type, ulong Member)> alarms)
+    private Row RowOf(MemberReading reading)
     {
+        var verdict = MemberVerdict.Of(cluster, reading);
         if (reading.Id is not { } id)
-            return new Row(reading.Name.Text, "", null, null, "unreachable", reading.Error, null, null);
-        var (health, detail) = HealthOf(reading, alarms);
-        var role = IsLearner(reading) ? "learner" : RoleOfVoter(id, reading);
-        return new Row(reading.Name.Text, "", id, role, health, detail, reading, LagOf(reading));
+            return new Row(reading.Name.Text, "", null, null, verdict, null, null);
+        var role = reading.IsLearner ? "learner" : RoleOfVoter(id, reading);
+        return new Row(reading.Name.Text, "", id, role, verdict, reading, LagOf(reading));
     }
-
-    private static (string Health, string? Detail) HealthOf(
-        MemberReading reading,
-        List<(AlarmType Type, ulong Member)> alarms
-    ) =>
-        reading.Conditions switch
-        {
-            { Suspension: { } suspension } => ("not serving", suspension.Why),
-            { Stall: [_, ..] stall } => ("stalled", stall),
-            { StoreDamage: [_, ..] damage } => ("damaged", damage),
-            _ when !HasLeader(reading) => ("no leader", null),
-            _ when alarms.Exists(alarm => alarm.Member == reading.Id) => ("alarm", null),
-            _ when Serves(reading) => (Healthy, null),
-            // A learner refuses reads by design.
-            _ when IsLearner(reading) && reading.Status is not { IsReadReplica: true } => (Healthy, null),
-            _ => ("no reads", MemberReading.Words(reading.ReadFailure)),
-        };
 
     private string RoleOfVoter(ulong id, MemberReading? reading)
     {
         var isNamedLeader = cluster.Readings.Any(other => other.HasRead && other.Status!.Leader == id);
         if (reading is null)
             return isNamedLeader ? "leader" : "voter";
-        var leads = reading.Status is { } status ? status.Leader == id : IsSet(reading, "etcd_server_is_leader");
+        var leads = reading.Status is { } status ? status.Leader == id : reading.IsSet("etcd_server_is_leader");
         return leads ? "leader"
-            : HasLeader(reading) ? "follower"
+            : reading.HasLeader ? "follower"
             : "voter";
     }
 
-    /// <summary>The committed entries that a member has not applied.</summary>
-    private ulong? LagOf(MemberReading? reading)
-    {
-        if (reading?.Status is not { RaftAppliedIndex: var applied })
-            return null;
-        return _statuses.Select(static status => status.RaftIndex).Append(applied).Max() - applied;
-    }
-
-    // A user who may not read the status still gets the metrics, so the next three functions fall back on those.
-    private static bool HasLeader(MemberReading reading) =>
-        reading.Status is { } status ? status.Leader != 0 : IsSet(reading, "etcd_server_has_leader");
-
-    private static bool IsLearner(MemberReading reading) =>
-        reading.Status?.IsLearner ?? IsSet(reading, "etcd_server_is_learner");
+    private ulong? LagOf(MemberReading? reading) => reading?.Status is { } status ? cluster.LagOf(status) : null;
 
     private static bool Serves(MemberReading reading) =>
-        reading.Status is null ? reading.ReadFailure is null && HasLeader(reading) : reading.HasRead;
-
-    private static bool IsSet(MemberReading reading, string metric) => reading.Metrics?.Value(metric) == 1;
-
-    private static string UrlsOf(Member member) => string.Join(", ", member.PeerURLs);
-
-    private static string WhyUnreachable(MemberReading? reading) =>
-        reading switch
-        {
-            null => MemberAddresses.NoneWithTls,
-            { Id: not null } => $"another member answers at {reading.Name.Text}",
-            _ => $"no answer at {reading.Name.Text} ({reading.Error})",
-        };
+        reading.Status is null ? reading is { ReadFailure: null, HasLeader: true } : reading.HasRead;
 
     private static List<string> LinesOf(Report report)
     {
-        var details = report.Rows.Where(static row => row.Detail is not null);
-        List<string> notes = [.. details.Select(static row => $"{row.Label}: {row.Detail}"), .. report.Problems];
+        var details = report.Rows.Where(static row => row.Verdict.Detail is not null);
+        List<string> notes =
+        [
+            .. details.Select(static row => $"{row.Label}: {row.Verdict.Detail}"),
+            .. report.Problems,
+        ];
         if (report.Archive is { } archive)
             notes.Add(GoText.ToShown(Rows.Of(archive)));
-        var healthy = report.Rows.Count(static row => row.Health == Healthy);
+        var healthy = report.Rows.Count(static row => row.IsHealthy);
+        var noun = report.HasMembers || healthy == 0 ? "" : " endpoints";
         notes.Add(
-            $"{Rows.Number(healthy)} of {Rows.Number(report.Rows.Count)} healthy"
+            $"{Rows.Number(healthy)} of {Rows.Number(report.Rows.Count)}{noun} healthy"
                 + (report.Revision is { } revision ? $", revision {Rows.Number(revision)}" : "")
                 + (report.Severity is null ? "" : "; `kvctl doctor` says what to do")
         );
@@ -238,7 +183,7 @@ internal sealed class StatusCommand(ExaminedCluster cluster)
         [
             TopText.Printable(row.Label),
             row.Role ?? "-",
-            row.Health,
+            row.Verdict.Word,
             TextColumns.Shortened(TopText.Printable(release), ReleaseWidthMax),
             row.Reading?.SizeBytes is { } bytes ? Amounts.Bytes(bytes) : "-",
             row.Lag is { } lag ? Rows.Number(lag) : "-",
@@ -263,8 +208,8 @@ internal sealed class StatusCommand(ExaminedCluster cluster)
             ["name"] = row.Name,
             ["id"] = row.Id is { } id ? Rows.Hex(id) : null,
             ["role"] = row.Role,
-            ["health"] = row.Health,
-            ["detail"] = row.Detail,
+            ["health"] = row.Verdict.Word,
+            ["detail"] = row.Verdict.Detail,
             ["endpoint"] = row.Reading?.Name.Text,
             ["release"] = row.Reading?.Release,
             ["size_bytes"] = row.Reading?.SizeBytes,
@@ -277,7 +222,8 @@ internal sealed class StatusCommand(ExaminedCluster cluster)
         long? Revision,
         List<Row> Rows,
         List<string> Problems,
-        ArchiveStatus? Archive
+        ArchiveStatus? Archive,
+        bool HasMembers
     );
 
     /// <summary>
@@ -289,9 +235,11 @@ internal sealed class StatusCommand(ExaminedCluster cluster)
         string Name,
         ulong? Id,
         string? Role,
-        string Health,
-        string? Detail,
+        MemberVerdict Verdict,
         MemberReading? Reading,
         ulong? Lag
-    );
+    )
+    {
+        public bool IsHealthy => Verdict.Health == Health.Healthy;
+    }
 }

@@ -1,4 +1,3 @@
-using KvStore.Client;
 using KvStore.EtcdFormat;
 using KvStore.Grpc;
 using KvStore.Node;
@@ -142,24 +141,31 @@ internal static class TakeoverCommands
 
     private static async Task<List<string>> CheckClusterAsync(Invocation call)
     {
-        var members = (await call.Client.Cluster.ListAsync(new MemberListRequest(), call.Stopping)).Members;
+        var cluster = await Examination.RunAsync(call, Doctor.IntervalDefault, Hashing.Never, call.Stopping);
+        if (cluster.Members.Count == 0)
+            throw NoList(cluster.Strays[0]);
         var problems = new List<string>();
         var leader = 0UL;
-        var addresses = await AddressesAsync(call);
-        foreach (var member in members.OrderBy(NameOf, StringComparer.Ordinal))
+        foreach (var examined in cluster.Members)
         {
-            if (await StatusOfAsync(call, member, addresses.All(member, members), problems) is not { } status)
+            var name = NameOf(examined.Member);
+            if (WhyNotEtcd(cluster, examined) is { } obstacle)
+            {
+                problems.Add($"{name} {obstacle}");
                 continue;
-            leader = status.Leader == member.ID ? member.ID : leader;
+            }
+
+            var status = examined.Reading!.Status!;
+            leader = status.Leader == examined.Member.ID ? status.Leader : leader;
             Say(
                 call,
-                $"{NameOf(member)}: etcd {status.Version}, database {Size(status.DbSize)}, needs up to {Size(EtcdDirectory.SpaceFor(status.DbSize))} free"
+                $"{name}: etcd {status.Version}, database {Size(status.DbSize)}, needs up to {Size(EtcdDirectory.SpaceFor(status.DbSize))} free"
             );
-            problems.AddRange(Problems(status).Select(problem => $"{NameOf(member)}: {problem}"));
+            problems.AddRange(Problems(status).Select(problem => $"{name}: {problem}"));
         }
 
-        await TakeoverPeerUrls.WarnAsync(call);
-        SayOrder(call, [.. members], leader);
+        TakeoverPeerUrls.Warn(call, cluster);
+        SayOrder(call, [.. cluster.Members.Select(static examined => examined.Member)], leader);
         if (problems.Count == 0)
             Say(
                 call,
@@ -168,59 +174,26 @@ internal static class TakeoverCommands
         return problems;
     }
 
-    private static async Task<MemberAddresses> AddressesAsync(Invocation call)
+    private static Exception NoList(MemberReading endpoint)
     {
-        var addresses = new MemberAddresses(call.ClientOptions.Endpoints);
-        foreach (var endpoint in call.ClientOptions.Endpoints)
-        {
-            try
-            {
-                using var client = call.ClientOf(endpoint);
-                var status = await client.Maintenance.StatusAsync(call.Stopping);
-                addresses.OnAnswered(endpoint, status.Header?.MemberId ?? 0);
-            }
-            catch (GrpcException) when (!call.Stopping.IsCancellationRequested)
-            {
-                // Ignore this endpoint. Its member is later asked at its advertised URLs, and a failure there is
-                // reported.
-            }
-        }
-
-        return addresses;
+        if (endpoint.MembersFailure is GrpcException refused)
+            return refused;
+        var cause = endpoint.IsProxy ? "it is a proxy" : MemberReading.Words(endpoint.MembersFailure);
+        return CtlException.Failure(GoText.Of($"{endpoint.Name.Text} does not list the members ({cause})"));
     }
 
-    private static async Task<StatusResponse?> StatusOfAsync(
-        Invocation call,
-        Member member,
-        string[] urls,
-        List<string> problems
-    )
+    /// <summary>Null if the member runs etcd, and has given its status.</summary>
+    private static string? WhyNotEtcd(ExaminedCluster cluster, ExaminedMember examined)
     {
-        var failure = member.ClientURLs.Count == 0 ? "it has never started" : MemberAddresses.NoneWithTls;
-        foreach (var url in urls)
-        {
-            try
-            {
-                using var client = new KvClient(call.ClientOptions with { Endpoints = [url] });
-                var status = await client.Maintenance.StatusAsync(call.Stopping);
-                failure = $"another member answers at {url}";
-                if (status.Header?.MemberId != member.ID)
-                    continue;
-                if (await MemberRelease.ReadAsync(call, url, isQuiet: true) is not { Length: > 0 } release)
-                    return status;
-                problems.Add($"{NameOf(member)} already runs KvStore {GoText.ToUnicode(release)}");
-                return null;
-            }
-            catch (GrpcException failed) when (!call.Stopping.IsCancellationRequested)
-            {
-                failure = failed.Message;
-            }
-        }
-
-        problems.Add(
-            $"{NameOf(member)} does not answer ({failure}); start it or remove it, because etcd needs all other members while the first ones wait"
-        );
-        return null;
+        if (examined.OwnReading is { IsEtcd: false, Release: { } release })
+            return $"already runs {release}";
+        if (examined.OwnReading is { Status: not null })
+            return null;
+        var verdict = MemberVerdict.Of(cluster, examined);
+        var cause = verdict.Find(Health.Unstarted) is null
+            ? examined.OwnReading?.Error ?? verdict.Detail
+            : "it has never started";
+        return $"does not answer ({cause}); start it or remove it, because etcd needs all other members while the first ones wait";
     }
 
     private static IEnumerable<string> Problems(StatusResponse status)

@@ -6,9 +6,8 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class TakeoverPeerUrls
 {
-    public static async Task WarnAsync(Invocation call)
+    public static void Warn(Invocation call, ExaminedCluster cluster)
     {
-        var cluster = await Examination.RunAsync(call, Doctor.IntervalDefault, Hashing.Never, call.Stopping);
         foreach (var symptom in PeerUrlChecks.OfOneWay(cluster))
             call.Output.Write(
                 GoText.Of($"warning: {symptom.Member}: {symptom.Text} KvStore serves that way, too. {symptom.Advice}\n")

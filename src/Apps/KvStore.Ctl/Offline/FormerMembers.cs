@@ -44,6 +44,8 @@ internal sealed class FormerMembers(Invocation call, ClusterId cluster, MemberSe
         var reasons = await Task.WhenAll(questions);
         if (reasons.Contains(null))
             return new FormerMember(member, WhyNotServing: null, report);
+        if (reasons.Contains(Reason.Storeless))
+            return new FormerMember(member, Reason.Storeless, report);
         // Prefer to report a TLS failure, which may hide a serving member, unless the member has answered at another
         // URL.
         var wasReached = report is not null || reasons.Contains(Reason.NoLeader);
@@ -129,8 +131,9 @@ internal sealed class FormerMembers(Invocation call, ClusterId cluster, MemberSe
             && (reading.Status is null || reading.Status.Header.ClusterId == cluster.Value);
         if (!isMember)
             return new Reason("another server answers");
-        var hasLeader = reading.Status is { Leader: not 0 } || reading.Metrics?.Value("etcd_server_has_leader") > 0;
-        if (!hasLeader)
+        if (reading.WaitsForStore)
+            return Reason.Storeless;
+        if (!reading.HasLeader)
             return Reason.NoLeader;
         return reading.ReadFailure is { } failure ? Reason.Of(failure) : null;
     }
@@ -166,6 +169,7 @@ internal sealed class FormerMembers(Invocation call, ClusterId cluster, MemberSe
     internal sealed record Reason(string Text, bool IsTlsFailure = false)
     {
         public static readonly Reason NoLeader = new("it has no leader");
+        public static readonly Reason Storeless = new("it waits for a store");
 
         public static Reason Of(Exception? failure) =>
             new(MemberReading.Words(failure), ConnectionFailure.Of(failure) is { IsTls: true, IsSlow: false });

@@ -30,6 +30,11 @@ internal static class RecoveryLosses
         call.Errors.Write(GoText.Of($"keys lost:     {lostKeys}\n"));
         if (lostKeys > 0)
             Warn($"the recovered data will lack these keys, whose values cannot be read; {OtherSource}");
+        if (data.Members.Count > 1 && (lostKeys > 0 || data.FirstSkipped is not null))
+            Warn(
+                "start all members first: a peer with a sound store repairs this one. If all are damaged, "
+                    + "run \"kvctl export\" while they run, which reads each key from a member that can read it"
+            );
         if (data.FirstSkipped is not { } first)
             return lostKeys;
         var fact =

@@ -1,5 +1,3 @@
-using KvStore.Client;
-using KvStore.Grpc;
 using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Memberships;
 
@@ -40,9 +38,7 @@ internal sealed class RunningSettings
     {
         var members = seen.Members.Select(static progress => progress.Member).ToList();
         var voters = members.Where(static member => !member.IsLearner).OrderBy(NameOf, StringComparer.Ordinal).ToList();
-        var addresses = new MemberAddresses(call.ClientOptions.Endpoints);
-        var advertised = voters.SelectMany(voter => addresses.Advertised(voter, members));
-        var answers = await StatusesAsync(call, call.ClientOptions.Endpoints.Union(advertised));
+        var answers = await StatusesAsync(call, members);
         answers.RemoveAll(status => status.Header.ClusterId != seen.Header.ClusterId);
 
         var reports = new List<SettingsReport>();
@@ -89,26 +85,24 @@ internal sealed class RunningSettings
 
     private static string NameOf(Member member) => member.Name.Length > 0 ? member.Name : $"{member.ID:x}";
 
-    private static async Task<List<StatusResponse>> StatusesAsync(Invocation call, IEnumerable<string> endpoints)
+    private static async Task<List<StatusResponse>> StatusesAsync(Invocation call, List<Member> members)
     {
+        using var survey = new MemberSurvey(call.ClientOptions, call.Environment.Time) { Members = members };
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(call.Stopping);
-        var usable = endpoints.Where(static endpoint => MemberAddresses.TryParse(endpoint) is not null);
-        var answers = await Task.WhenAll(usable.Select(TryAskAsync));
-        call.Stopping.ThrowIfCancellationRequested();
-        return [.. answers.OfType<StatusResponse>().Where(static status => status.Header is not null)];
+        await survey.ReadAsync(PollAsync);
+        return [.. survey.Watched.Select(static visit => visit.Reading.Status).OfType<StatusResponse>()];
 
-        async Task<StatusResponse?> TryAskAsync(string endpoint)
+        async Task PollAsync(MemberVisit visit)
         {
             try
             {
-                using var client = new KvClient(call.ClientOptions with { Endpoints = [endpoint] });
-                var status = await client.Maintenance.StatusWithConditionsAsync(ending.Token);
-                ending.CancelAfter(_stragglerTimeout);
-                return status;
+                await visit.PollAsync(top: null, ending.Token);
+                if (visit.Reading.Status is not null)
+                    ending.CancelAfter(_stragglerTimeout);
             }
-            catch (Exception failed) when (failed is GrpcException or IOException or OperationCanceledException)
+            catch (OperationCanceledException) when (!call.Stopping.IsCancellationRequested)
             {
-                return null;
+                // The visit has no status, so its member counts as silent.
             }
         }
     }

@@ -158,6 +158,12 @@ internal static class MemberRecoverCommand
 
         foreach (var answer in answers.Except(recovered))
             call.Errors.Write(GoText.Of(Describe(answer.Member, answer.WhyNotServing)));
+        var storeless = answers.Where(static answer => answer.WhyNotServing == FormerMembers.Reason.Storeless).ToList();
+        if (storeless.Count > 0 && data.Damage is null && !call.Value(ForceFlag))
+            throw Outcome.Refusal(
+                $"this member can repair {NamesOf(storeless)}, whose log may have later writes that a recovery would lose; "
+                    + "start this member, or stop the others first, or use --force"
+            );
         if (recovered.Count > 0)
             RefuseUnlessForced(
                 call,
@@ -262,6 +268,7 @@ internal static class MemberRecoverCommand
             + (
                 data.HaveOthersAMajority
                     ? "warning: the other voters are a majority, and may have later writes; if they run, or start again with their old data or settings, they form a second cluster\n"
+                        + "warning: if their stores are damaged, start all members instead: they then repair themselves, and keep those writes\n"
                     : ""
             );
         return StateMachine.AlarmTable.Names(data.Alarms, data.Self.Id)

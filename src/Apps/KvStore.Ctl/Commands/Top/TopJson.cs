@@ -58,6 +58,7 @@ internal static class TopJson
         json.WriteBoolean("counting", member.Answer is { Counting: true });
         WriteRounded(json, "window_seconds", member.WindowSeconds);
         json.WriteString("error", member.Failure?.Message ?? "");
+        json.WriteString("problem", member.Problem);
     }
 
     private static void WritePrefix(Utf8JsonWriter json, TopLine line)

@@ -146,6 +146,9 @@ internal sealed record TopMember(string Endpoint)
 
     public Exception? Failure { get; init; }
 
+    /// <summary>What is wrong with the member, even if it has answered. Empty if nothing is.</summary>
+    public string Problem { get; init; } = "";
+
     public double WindowSeconds => (Answer?.WindowMicros ?? 0) / 1e6;
 }
 

@@ -92,6 +92,8 @@ internal static class TopText
             yield return Printable(
                 $"Calls to {member.Name} are missing: {member.Failure?.Message ?? "it runs with --top-buffer-bytes=0"}"
             );
+        foreach (var member in report.Members.Where(static member => member is { Answer: not null, Problem: not "" }))
+            yield return Printable($"{member.Name}: {member.Problem}");
         if (report.IsTruncated)
             yield return "Too many rows: small ones are missing. Give a prefix or a lower --depth.";
     }

@@ -1,8 +1,5 @@
 using System.Text.Json.Nodes;
-using Google.Protobuf.Collections;
 using KvStore.Client;
-using KvStore.Grpc;
-using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
 
@@ -17,11 +14,10 @@ internal sealed class ClusterMonitor(KvClient client) : IDisposable
 
     private static readonly TimeSpan _interval = TimeSpan.FromSeconds(2);
 
-    private readonly MemberSurvey _survey = new(client);
+    private readonly MemberSurvey _survey = new(client.Options, client.Options.Time);
     private readonly TaskCompletionSource _sampled = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile ClusterSample[] _samples = [];
-    private RepeatedField<AlarmMember> _alarms = [];
-    private HashSet<string> _reportedAlarms = [];
+    private Dictionary<MemberVisit, MemberMeter> _meters = [];
 
     public bool IsLeaderless => _samples is [.., { IsLeaderless: true }];
 
@@ -30,20 +26,14 @@ internal sealed class ClusterMonitor(KvClient client) : IDisposable
         using var timer = new PeriodicTimer(_interval, client.Options.Time);
         for (var number = 1L; ; number++)
         {
-            var time = client.Options.Time.GetUtcNow();
-            var members = await _survey.AskAsync(stopping);
-            var error = await UpdateAlarmsAsync(members, stopping);
-            _samples =
-            [
-                .. _samples.TakeLast(SamplesMax - 1),
-                new(number, time, members, _alarms, _survey.ListError ?? error),
-            ];
+            var sample = await SampleAsync(number, stopping);
+            _samples = [.. _samples.TakeLast(SamplesMax - 1), sample];
             _sampled.TrySetResult();
             await timer.WaitForNextTickAsync(stopping);
         }
     }
 
-    public async Task<IReadOnlyList<SurveyedMember>> MembersAsync(CancellationToken cancellation)
+    public async Task<IReadOnlyList<SampledMember>> MembersAsync(CancellationToken cancellation)
     {
         await _sampled.Task.WaitAsync(cancellation);
         return _samples[^1].Members;
@@ -63,32 +53,41 @@ internal sealed class ClusterMonitor(KvClient client) : IDisposable
 
     public void Dispose() => _survey.Dispose();
 
-    /// <summary>
-    /// Lists the alarms, but only when those in the members' statuses change, because listing
-    /// adds an entry to etcd's log. Returns the call's error, or null.
-    /// </summary>
-    private async Task<string?> UpdateAlarmsAsync(IReadOnlyList<SurveyedMember> members, CancellationToken stopping)
+    private async Task<ClusterSample> SampleAsync(long number, CancellationToken stopping)
     {
-        var reported = members
-            .SelectMany(static state =>
-                ReportedConditions
-                    .Of(state.Status)
-                    .Alarms.Select(alarm => $"{state.Member.ID} {alarm.Type} {alarm.Member}")
-            )
-            .ToHashSet();
-        if (reported.SetEquals(_reportedAlarms) || !members.Any(static state => state.Status is { Leader: not 0 }))
-            return null;
+        var time = client.Options.Time.GetUtcNow();
+        var error = await SurveyAsync(stopping);
+        // A member that has not answered loses its meter, because it may return upgraded.
+        _meters = _survey
+            .Watched.Where(static visit => visit.Reading.Status is not null)
+            .ToDictionary(static visit => visit, visit => _meters.GetValueOrDefault(visit) ?? new MemberMeter(visit));
+        var measured = new Dictionary<string, MeterReading>(StringComparer.Ordinal);
+        foreach (var (visit, meter) in _meters)
+            measured[visit.Reading.Name.Text] = await meter.TakeAsync(stopping);
+
+        var cluster = _survey.Facts();
+        var members = cluster.Members.Select(member =>
+            SampledMember.Of(cluster, member, measured.GetValueOrDefault(member.OwnReading?.Name.Text ?? ""))
+        );
+        return new ClusterSample(number, time, [.. members], [.. cluster.Alarms], error);
+    }
+
+    /// <summary>Returns why the members are not known, or null.</summary>
+    private async Task<string?> SurveyAsync(CancellationToken stopping)
+    {
         try
         {
-            _alarms = reported.Count == 0 ? [] : (await client.Maintenance.AlarmsAsync(stopping)).Alarms;
-            // If no alarm was listed, list them again next time: an alarm that was disarmed just after the status call
-            // may be raised again before the next sample.
-            _reportedAlarms = _alarms.Count == 0 ? [] : reported;
-            return null;
+            await _survey.ReadAsync(visit => visit.PollAsync(top: null, stopping));
         }
-        catch (GrpcException failed)
+        catch (ArgumentException noClient)
         {
-            return $"cannot list the alarms: {PageJson.Error(failed)}";
+            // The client for a new member cannot be made while a certificate file is missing.
+            return noClient.Message;
         }
+
+        if (_survey.HasFreshList)
+            return null;
+        var failure = _survey.Given.First().MembersFailure;
+        return failure is null ? "a gRPC proxy does not list the members" : PageJson.Error(failure);
     }
 }

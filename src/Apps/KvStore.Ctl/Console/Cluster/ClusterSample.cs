@@ -8,8 +8,8 @@ namespace KvStore.Ctl;
 internal sealed record ClusterSample(
     long Number,
     DateTimeOffset Time,
-    IReadOnlyList<SurveyedMember> Members,
-    IReadOnlyList<AlarmMember> Alarms,
+    IReadOnlyList<SampledMember> Members,
+    IReadOnlyList<(AlarmType Type, ulong Member)> Alarms,
     string? Error
 )
 {
@@ -36,8 +36,8 @@ internal sealed record ClusterSample(
             ["members"] = PageJson.List(Members, Describe),
             ["alarms"] = PageJson.List(Alarms, static alarm => new JsonObject
             {
-                ["member"] = PageJson.Id(alarm.MemberID),
-                ["alarm"] = SimplePrinter.AlarmName(alarm.Alarm),
+                ["member"] = PageJson.Id(alarm.Member),
+                ["alarm"] = SimplePrinter.AlarmName(alarm.Type),
             }),
         };
 
@@ -49,7 +49,7 @@ internal sealed record ClusterSample(
             members[PageJson.Id(state.Member.ID)] = new JsonObject
             {
                 ["size"] = state.Status!.DbSize,
-                ["behind"] = Behind(state.Status),
+                ["behind"] = state.Lag,
                 ["readMillis"] = state.Reading?.ReadMillis,
                 ["callMillis"] = Describe(state.Reading?.Calls),
                 ["syncMillis"] = Describe(state.Reading?.Syncs),
@@ -66,14 +66,10 @@ internal sealed record ClusterSample(
         };
     }
 
-    /// <summary>The committed entries that a member has not applied.</summary>
-    private ulong Behind(StatusResponse status) =>
-        Math.Max(Statuses.Max(static other => other.RaftIndex), status.RaftAppliedIndex) - status.RaftAppliedIndex;
-
     private static JsonObject? Describe(Durations? durations) =>
         durations is null ? null : new() { ["mean"] = durations.MeanMillis, ["p99"] = durations.P99Millis };
 
-    private JsonObject Describe(SurveyedMember state) =>
+    private static JsonObject Describe(SampledMember state) =>
         new()
         {
             ["id"] = PageJson.Id(state.Member.ID),
@@ -81,30 +77,25 @@ internal sealed record ClusterSample(
             ["isLearner"] = state.Member.IsLearner,
             ["isReadReplica"] = state.Member.IsReadReplica,
             ["endpoint"] = state.Endpoint,
-            ["error"] = state.Error,
+            ["health"] = state.Verdict.Word,
+            ["detail"] = state.Verdict.Detail,
             ["isDenied"] = state.IsDenied,
-            ["catchUp"] = ReportedConditions.CatchUpOf(state.Member.ID, Statuses) is { } line
-                ? new JsonObject { ["text"] = line.Text, ["hasProblem"] = line.Problem.Length > 0 }
-                : null,
-            ["status"] = state.Status is { } status ? DescribeStatus(status, state.Reading) : null,
+            ["status"] = state.Status is { } status ? DescribeStatus(status, state.Lag, state.Reading) : null,
         };
 
-    private JsonObject DescribeStatus(StatusResponse status, MeterReading? reading) =>
+    private static JsonObject DescribeStatus(StatusResponse status, ulong lag, MeterReading? reading) =>
         new()
         {
             ["version"] = status.Version,
             ["release"] = reading?.Release,
             ["reportsCalls"] = reading?.ReportsCalls,
             ["reportsSyncs"] = reading?.ReportsSyncs,
-            ["hasLeader"] = status.Leader != 0,
-            ["stall"] = ReportedConditions.Of(status).Stall is [_, ..] stall ? stall : null,
-            ["hasWithdrawn"] = ReportedConditions.Of(status).Suspension is not null,
             ["placement"] = status.Placement is { } placement
                 ? new JsonObject { ["zone"] = placement.Zone, ["priority"] = placement.LeaderPriority }
                 : null,
             ["term"] = status.RaftTerm.ToString(CultureInfo.InvariantCulture),
             ["applied"] = status.RaftAppliedIndex.ToString(CultureInfo.InvariantCulture),
-            ["behind"] = Behind(status),
+            ["behind"] = lag,
             ["size"] = status.DbSize,
             ["sizeInUse"] = status.DbSizeInUse,
             ["quota"] = status.DbSizeQuota,

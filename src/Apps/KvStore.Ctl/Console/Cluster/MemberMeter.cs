@@ -1,5 +1,3 @@
-using KvStore.Client;
-using KvStore.Grpc;
 using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
@@ -8,7 +6,7 @@ namespace KvStore.Ctl;
 /// Reads what a status lacks: a member's release, and the latency of its reads, calls and syncs. It runs in the
 /// background, so a port without metrics delays no sample. Not thread-safe.
 /// </summary>
-internal sealed class MemberMeter(KvClient client)
+internal sealed class MemberMeter(MemberVisit visit)
 {
     private const string CallMetric = "etcd_server_request_duration_seconds";
     private const string SyncMetric = "etcd_disk_wal_fsync_duration_seconds";
@@ -32,8 +30,9 @@ internal sealed class MemberMeter(KvClient client)
 
     private async Task<MeterReading> ReadAsync(CancellationToken cancellation)
     {
-        var readMillis = await TimeReadAsync(cancellation);
-        var text = await UnlessFailedAsync(client.Maintenance.MetricsAsync(cancellation));
+        var status = visit.Reading.Status!;
+        var (readMillis, readFailure) = await TimeReadAsync(cancellation);
+        var (text, _) = await MemberVisit.TryAsync(visit.Client.Maintenance.MetricsAsync(cancellation));
         var earlier = _metrics;
         var later = text is null ? null : new MetricsPage(text);
         _metrics = later;
@@ -41,6 +40,7 @@ internal sealed class MemberMeter(KvClient client)
         {
             Release = later?.Release,
             ReadMillis = readMillis,
+            FailedRead = readFailure is null ? null : (readFailure, status),
             Calls = earlier is null || later is null ? null : Durations.Between(earlier, later, CallMetric),
             Syncs = earlier is null || later is null ? null : Durations.Between(earlier, later, SyncMetric),
             ReportsCalls = later?.Value(CallMetric + "_count") is not null,
@@ -51,26 +51,15 @@ internal sealed class MemberMeter(KvClient client)
     /// <summary>
     /// Times a linearizable member list. Like a read it waits for a majority, but needs no permission for a key.
     /// </summary>
-    private async Task<double?> TimeReadAsync(CancellationToken cancellation)
+    private async Task<(double? Millis, Exception? Failure)> TimeReadAsync(CancellationToken cancellation)
     {
-        var startedAt = client.Options.Time.GetTimestamp();
-        var list = await UnlessFailedAsync(
-            client.Cluster.ListAsync(new MemberListRequest { Linearizable = true }, cancellation)
-        );
-        return list is null ? null : client.Options.Time.GetElapsedTime(startedAt).TotalMilliseconds;
-    }
-
-    private static async Task<T?> UnlessFailedAsync<T>(Task<T> call)
-        where T : class
-    {
-        try
-        {
-            return await call;
-        }
-        catch (Exception failed) when (failed is GrpcException or IOException)
-        {
-            return null;
-        }
+        var time = visit.Client.Options.Time;
+        var startedAt = time.GetTimestamp();
+        var listing = visit.Client.Cluster.ListAsync(new MemberListRequest { Linearizable = true }, cancellation);
+        var (_, failure) = await MemberVisit.TryAsync(listing);
+        if (failure is null)
+            return (time.GetElapsedTime(startedAt).TotalMilliseconds, null);
+        return (null, MemberReading.IsAboutUsers(failure) ? null : failure);
     }
 }
 
@@ -80,6 +69,9 @@ internal sealed record MeterReading
     public string? Release { get; init; }
 
     public double? ReadMillis { get; init; }
+
+    /// <summary>Why the test read failed, and the member's status at that time.</summary>
+    public (Exception Failure, StatusResponse Status)? FailedRead { get; init; }
 
     public Durations? Calls { get; init; }
 

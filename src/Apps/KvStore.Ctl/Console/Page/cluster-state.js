@@ -32,5 +32,5 @@ export function health({ members, leader, alarms }) {
     if (!members.some(member => member.status)) return members.some(member => member.isDenied) ? ['plain', 'Status needs root'] : ['bad', 'Unreachable'];
     if (!leader) return ['bad', 'No leader'];
     if (alarms.length > 0) return ['bad', 'Alarm'];
-    return members.every(({ status, catchUp }) => status?.hasLeader && !status.stall && !catchUp) ? ['good', 'Healthy'] : ['warn', 'Degraded'];
+    return members.every(member => member.health === 'healthy') ? ['good', 'Healthy'] : ['warn', 'Degraded'];
 }

@@ -27,7 +27,7 @@ export const clusterView = ({ signal }) => {
         const byMember = figure => cluster.members.map(({ id }) =>
             ({ label: memberName(cluster, id), values: samples.map(sample => figure(sample.members[id]) ?? undefined) }));
         const chosen = /** @type {keyof Durations} */ (statistic.value);
-        refresh(now, ...alarms(cluster), ...stalls(cluster), ...catchUps(cluster), ...archiveProblems(cluster), tiles(cluster, rates.at(-1)), card('Members', members(cluster)));
+        refresh(now, ...alarms(cluster), ...faults(cluster), ...archiveProblems(cluster), tiles(cluster, rates.at(-1)), card('Members', members(cluster)));
         writes.draw({ times, series: [{ label: 'cluster', values: rates }] });
         sizes.draw({ times, series: byMember(member => member?.size) });
         lag.draw({ times, series: byMember(member => member?.behind) });
@@ -61,13 +61,17 @@ function revisionRate(before, sample) {
 const alarms = cluster => cluster.alarms.map(({ alarm, member }) =>
     notice('bad', `The ${alarm} alarm is raised for `, name(memberName(cluster, member)), '. ', h('a', { href: href('maintenance') }, 'Go to maintenance')));
 
-/** @param {Cluster} cluster */
-const stalls = cluster => cluster.members.flatMap(({ id, status }) =>
-    status?.stall ? [notice('bad', name(memberName(cluster, id)), ` is stalled: ${status.stall}.`)] : []);
+/** The states that end by themselves, or that an operator expects. */
+const PASSING = new Set(['catching up', 'no leader', 'unstarted']);
+/** @param {Member} member */
+const toneOf = ({ health }) => PASSING.has(health) ? 'warn' : 'bad';
+
+/** A member that does not answer has its detail beside its address. @param {Member} member */
+const isAbsent = ({ health }) => health === 'unreachable' || health === 'unstarted';
 
 /** @param {Cluster} cluster */
-const catchUps = cluster => cluster.members.flatMap(({ id, catchUp }) =>
-    catchUp ? [notice(catchUp.hasProblem ? 'bad' : 'warn', name(memberName(cluster, id)), ` ${catchUp.text}.`)] : []);
+const faults = cluster => cluster.members.flatMap(member =>
+    member.detail && !isAbsent(member) ? [notice(toneOf(member), name(memberName(cluster, member.id)), `: ${member.detail}.`)] : []);
 
 /** @param {Cluster} cluster */
 const archiveProblems = cluster => cluster.members.flatMap(({ id, status }) =>
@@ -113,16 +117,13 @@ const members = cluster => table('Members', cluster.members, [
     ['Release', ({ status }) => status?.release],
     ['Version', ({ status }) => status?.version],
     ['ID', member => muted(name(member.id))],
-    ['Address', member => h('div', {}, member.endpoint && name(member.endpoint), member.error && h('div', { class: 'muted' }, member.error)), 'wide'],
+    ['Address', member => h('div', {}, member.endpoint && name(member.endpoint), isAbsent(member) && h('div', { class: 'muted' }, member.detail)), 'wide'],
 ]);
 
 /** @param {Cluster} cluster @param {Member} member */
 function role(cluster, member) {
-    if (member.catchUp) return member.catchUp.hasProblem ? badge('bad', 'Cannot catch up') : badge('warn', 'Catching up');
-    if (!member.status) return member.isDenied ? badge('plain', 'Unknown') : badge('bad', 'Unreachable');
-    if (member.status.hasWithdrawn) return badge('bad', 'Not serving');
-    if (member.status.stall) return badge('bad', 'Stalled');
-    if (!member.status.hasLeader) return badge('warn', 'No leader');
+    if (member.isDenied && ['healthy', 'unreachable'].includes(member.health)) return badge('plain', 'Unknown');
+    if (member.health !== 'healthy') return badge(toneOf(member), member.health[0].toUpperCase() + member.health.slice(1));
     return member.id === cluster.leader ? badge('info', 'Leader') : badge('good', member.isReadReplica ? 'Read replica' : member.isLearner ? 'Learner' : 'Follower');
 }
 

@@ -28,7 +28,7 @@ export function findingsCard(signal) {
     }
 
     followCluster(signal, ({ leader, alarms, members }) => {
-        const state = JSON.stringify([leader, alarms, members.map(({ id, status }) => [id, status?.hasLeader, Boolean(status?.stall)])]);
+        const state = JSON.stringify([leader, alarms, members.map(({ id, health }) => [id, health])]);
         if (isRunning || (state === examined.state && Date.now() - examined.at < REPEAT_MILLIS)) return;
         examined = { state, at: 0 };
         examine();

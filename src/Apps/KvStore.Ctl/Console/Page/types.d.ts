@@ -15,14 +15,15 @@ interface Paged<Row> { total: number; pageSize: number; rows: Row[] }
 
 interface ArchiveStatus { isWriter: boolean; lagSeconds: number; problem: string; gaps: number }
 interface MemberStatus {
-    version: string; hasLeader: boolean; stall: string | null; term: Int64; applied: Int64; behind: number; size: number; sizeInUse: number; quota: number;
-    archive: ArchiveStatus | null; hasWithdrawn: boolean; placement: { zone: string; priority: number } | null;
+    version: string; term: Int64; applied: Int64; behind: number; size: number; sizeInUse: number; quota: number;
+    archive: ArchiveStatus | null; placement: { zone: string; priority: number } | null;
     /** These come from the member's metrics, a sample later. */
     release: string | null; reportsCalls: boolean | null; reportsSyncs: boolean | null;
 }
 interface Member {
-    id: Int64; name: string; isLearner: boolean; isReadReplica: boolean; endpoint: string | null; error: string | null; isDenied: boolean; status: MemberStatus | null;
-    catchUp: { text: string; hasProblem: boolean } | null;
+    id: Int64; name: string; isLearner: boolean; isReadReplica: boolean; endpoint: string | null; isDenied: boolean; status: MemberStatus | null;
+    /** The word of `kvctl status`, and the line below its table. */
+    health: string; detail: string | null;
 }
 interface Durations { mean: number; p99: number }
 interface MemberSample { size: number; behind: number; readMillis: number | null; callMillis: Durations | null; syncMillis: Durations | null }

@@ -6,22 +6,24 @@ internal static class DamageChecks
     /// <summary>A member makes no further repair after this many in a week.</summary>
     private const int RepairsMax = 3;
 
+    private const string Repair =
+        "Start all members, and make room for a second store on its disk: it then fetches a sound store from a peer by itself. "
+        + "If this finding stays, its log says why it cannot. ";
+
     public static IEnumerable<Symptom> Of(ExaminedCluster cluster) =>
-        cluster.Readings.SelectMany(reading => Of(cluster, reading));
+        cluster.Answers.SelectMany(reading => Of(cluster, reading));
 
     private static IEnumerable<Symptom> Of(ExaminedCluster cluster, MemberReading reading)
     {
         var name = cluster.NameOf(reading);
-        var cause = reading.Conditions.StoreDamage;
-        if (cause.Length > 0 || reading.HashMetDamage || reading.Metrics?.Value("kvstore_store_damaged") > 0)
+        if (DamageOf(cluster, reading) is { } damage)
         {
             yield return new(
                 Ailment.StoreDamaged,
                 Severity.Critical,
                 name,
-                cause.Length > 0 ? $"its store is damaged ({cause})." : "its store is damaged.",
-                "It fetches a sound store from a peer by itself; if this finding stays, its log says why it cannot. "
-                    + "Without a sound peer, stop all members, and run `kvctl member recover`. Check its disk."
+                damage.Detail is { } detail ? $"its store is damaged ({detail})." : "its store is damaged.",
+                AdviceFor(cluster, reading) + " Check its disk."
             );
         }
 
@@ -39,5 +41,27 @@ internal static class DamageChecks
                     : "Check its disk, with `dmesg` and the state of its volumes."
             );
         }
+    }
+
+    private static MemberFault? DamageOf(ExaminedCluster cluster, MemberReading reading)
+    {
+        var verdict = MemberVerdict.Of(cluster, reading);
+        return verdict.Find(Health.Storeless) ?? verdict.Find(Health.Damaged);
+    }
+
+    /// <summary>Names the ways out in the order of what they lose. A recovery can lose keys, so it comes last.</summary>
+    private static string AdviceFor(ExaminedCluster cluster, MemberReading damaged)
+    {
+        if (cluster.Members.Count == 1)
+            return "No peer can repair it. Stop it, and see which keys are lost with `kvctl member recover --dry-run`. "
+                + "`kvctl export --data-dir DIR` saves the other keys. Then recover, or restore the archive or a backup if that loses less.";
+        var voters = cluster.Members.Where(static member => !member.Member.IsLearner).ToList();
+        var sound = voters.Count(voter => voter.OwnReading is { } own && DamageOf(cluster, own) is null);
+        var listed = cluster.Members.FirstOrDefault(member => member.Member.ID == damaged.Id);
+        if (listed is not null && sound > voters.Count / 2)
+            return $"{Repair}If it still cannot, rebuild it: {cluster.Advice.Rejoin(listed.Member)}";
+        return Repair
+            + "If no member has a sound store, stop none yet: first run `kvctl export --output FILE` with all endpoints, which reads each key from a member that can read it. "
+            + "Only then use `kvctl member recover`, and import the keys that it loses, as troubleshoot/rescue.md#save-the-keys-of-a-damaged-store says.";
     }
 }

@@ -46,9 +46,9 @@ internal static class HealthChecks
         ];
 
     private static IEnumerable<Symptom> OfAlarms(ExaminedCluster cluster) =>
-        from alarm in Alarms(cluster)
+        from alarm in cluster.Alarms
         let name = alarm.Member == 0 ? null : cluster.NameOf(alarm.Member)
-        select alarm.Kind switch
+        select alarm.Type switch
         {
             AlarmType.Corrupt => new Symptom(
                 Ailment.AlarmRaised,
@@ -119,25 +119,12 @@ internal static class HealthChecks
         reading.Metrics?.Value(KeysRatio) ?? (reading.Conditions.KeysBeyondMemory ? 1 : 0);
 
     /// <summary>
-    /// The raised alarms, from the statuses if possible, because the call that lists alarms needs a quorum.
-    /// </summary>
-    private static IEnumerable<(AlarmType Kind, ulong Member)> Alarms(ExaminedCluster cluster) =>
-        cluster
-            .Readings.SelectMany(static reading => reading.Conditions.Alarms)
-            .Select(static alarm => ((AlarmType)alarm.Type, alarm.Member))
-            .Concat(
-                cluster
-                    .Readings.SelectMany(static reading => reading.Alarms)
-                    .Select(static alarm => (alarm.Alarm, alarm.MemberID))
-            );
-
-    /// <summary>
     /// Finds why a member makes no progress. Only the first cause is reported, because it explains the later ones.
     /// </summary>
     private static Symptom? OfProgress(ExaminedCluster cluster, MemberReading reading)
     {
         var name = cluster.NameOf(reading);
-        var status = reading.Status;
+        var verdict = MemberVerdict.Of(cluster, reading);
         if (reading.Conditions.Suspension is { } suspension)
         {
             return new(
@@ -149,7 +136,7 @@ internal static class HealthChecks
             );
         }
 
-        if (Stall(reading) is { } stall)
+        if (verdict.Find(Health.Stalled) is { Detail: var stall })
             return new(
                 Ailment.MemberStalled,
                 Severity.Critical,
@@ -157,7 +144,7 @@ internal static class HealthChecks
                 $"{stall}.",
                 "Check the disks of the member, with `dmesg` and the state of its volumes."
             );
-        if (status is null ? reading.Metrics?.Value("etcd_server_has_leader") == 0 : status.Leader == 0)
+        if (verdict.Find(Health.NoLeader) is not null)
         {
             return new(
                 Ailment.NoLeader,
@@ -179,7 +166,7 @@ internal static class HealthChecks
         var committed = cluster.Readings.Max(static other => other.Earlier?.Status?.RaftIndex ?? 0);
         if (
             reading.Earlier is not null
-            && committed - Math.Min(committed, status!.RaftAppliedIndex) is > EntriesBehindMax and var behind
+            && committed - Math.Min(committed, reading.Status!.RaftAppliedIndex) is > EntriesBehindMax and var behind
         )
         {
             return new(
@@ -191,33 +178,18 @@ internal static class HealthChecks
             );
         }
 
-        // A failed read counts only for a listed voter or read replica. Learners serve no linearizable reads, and a
-        // missing member list probably means a failed log-in.
-        var serves = cluster.Members.Any(member =>
-            member.Member.ID == reading.Id && member.Member is { IsLearner: false } or { IsReadReplica: true }
-        );
-        if (!serves || reading.ReadFailure is not { } failure)
+        // A missing member list probably means a failed log-in, which also fails the read.
+        if (cluster.Members.Count == 0 || verdict.Find(Health.NoReads) is not { Detail: var failure })
             return null;
-        if (Alarms(cluster).Any(static alarm => alarm.Kind == AlarmType.Corrupt))
+        if (cluster.Alarms.Any(static alarm => alarm.Type == AlarmType.Corrupt))
             return null;
         return new(
             Ailment.MemberNotServing,
             Severity.Critical,
             name,
-            $"a linearizable read failed ({MemberReading.Words(failure)}).",
+            $"a linearizable read failed ({failure}).",
             "Read the member's log. `kvctl endpoint health --cluster` repeats this read."
         );
-    }
-
-    private static string? Stall(MemberReading reading)
-    {
-        if (reading.Status is not null)
-            return reading.Conditions.Stall is [_, ..] stall ? stall : null;
-        return reading
-            .Metrics?.All("kvstore_stalled_seconds")
-            .Where(static part => part.Value > 0)
-            .Select(static part => $"the part {part.Label("part")} has made no progress for {Time(part.Value)}")
-            .FirstOrDefault();
     }
 
     private static IEnumerable<Symptom> OfResources(ExaminedCluster cluster, MemberReading reading)

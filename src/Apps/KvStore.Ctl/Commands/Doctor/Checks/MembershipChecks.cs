@@ -13,9 +13,13 @@ internal static class MembershipChecks
 
     public static IEnumerable<Symptom> Of(ExaminedCluster cluster) =>
         [
-            .. cluster.Strays.Select(stray => OfStray(cluster, stray)),
+            // DamageChecks reports the members that wait for a store.
             .. cluster
-                .Members.Select(member =>
+                .Strays.Where(stray => cluster.Members.Count > 0 || !stray.WaitsForStore)
+                .Select(stray => OfStray(cluster, stray)),
+            .. cluster
+                .Members.Where(static member => !member.WaitsForStore)
+                .Select(member =>
                     OfCatchingUp(cluster, member) ?? (member.HasAnswered ? null : OfAbsent(cluster, member))
                 )
                 .OfType<Symptom>(),
@@ -280,7 +284,7 @@ internal static class MembershipChecks
                 "Bring the missing members back first, and stop no other member."
                     + (
                         up < majority
-                            ? $" Only if a majority has lost its data, {cluster.Advice.Recover}{MostAdvanced(cluster)}"
+                            ? $" A member with a damaged store repairs it from a peer that runs. Only if a majority has lost its data, {cluster.Advice.Recover}{MostAdvanced(cluster)}"
                             : ""
                     )
                     + (

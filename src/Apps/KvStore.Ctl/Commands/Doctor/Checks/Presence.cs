@@ -21,6 +21,9 @@ internal static class Presences
         bool ProvesUp(MemberReading reading) =>
             HasHeard(reading, id) || (reading.HasRead && reading.Status!.Leader == id);
 
+        // A member that waits for a store keeps its connections to the peers, but does not vote.
+        if (member.WaitsForStore)
+            return Presence.Down;
         if (member.HasAnswered || cluster.Readings.Any(ProvesUp))
             return Presence.Up;
         // Only metrics show which peers a member hears from.

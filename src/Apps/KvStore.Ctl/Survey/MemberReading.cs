@@ -3,6 +3,7 @@ using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Protocol.Conditions;
 using KvStore.Protocol.Etcd;
+using KvStore.Protocol.Tops;
 
 namespace KvStore.Ctl;
 
@@ -29,6 +30,13 @@ internal sealed record MemberReading(EndpointName Name)
     public IReadOnlyList<Member>? Members { get; init; }
 
     public Exception? MembersFailure { get; init; }
+
+    public TopResponse? Top { get; init; }
+
+    /// <summary>When the report came, on a monotonic clock.</summary>
+    public TimeSpan TopAnswered { get; init; }
+
+    public Exception? TopFailure { get; init; }
 
     /// <summary>
     /// Whether this is a gRPC proxy, which lists itself instead of the members and forwards other calls.
@@ -93,6 +101,15 @@ internal sealed record MemberReading(EndpointName Name)
 
     public ulong? Id => Status?.Header.MemberId ?? Metrics?.MemberId;
 
+    /// <summary>Whether this user may not read the status. The leader and the role then come from the metrics.</summary>
+    public bool IsDenied => IsAboutUsers(StatusFailure);
+
+    public bool HasLeader => Status is { } status ? status.Leader != 0 : IsSet("etcd_server_has_leader");
+
+    public bool IsLearner => Status?.IsLearner ?? IsSet("etcd_server_is_learner");
+
+    public bool WaitsForStore => Status is null && Metrics is { IsOfStoreless: true };
+
     /// <summary>
     /// Whether a linearizable read reached a quorum. "Permission denied" counts, because servers check permissions
     /// after the quorum.
@@ -149,6 +166,18 @@ internal sealed record MemberReading(EndpointName Name)
 
     public double? UptimeSeconds(DateTimeOffset now) =>
         Metrics?.StartTime is { } start ? Math.Max(1, now.ToUnixTimeSeconds() - start) : null;
+
+    public bool IsSet(string metric) => Metrics?.Value(metric) > 0;
+
+    /// <summary>Whether a read of that moment says anything about the member at this reading's moment.</summary>
+    public bool HasRoleAsIn(StatusResponse other) =>
+        Status is { } own
+        && (own.Leader, own.IsLearner, own.IsReadReplica) == (other.Leader, other.IsLearner, other.IsReadReplica);
+
+    public static bool IsAboutUsers(Exception? failure) =>
+        failure
+            is GrpcException { Code: StatusCode.PermissionDenied }
+                or GrpcException { Status.Message: "etcdserver: user name is empty" };
 
     public static string Words(Exception? failure)
     {

@@ -19,6 +19,9 @@ internal sealed partial class MetricsPage(string text)
 
     public double? StartTime => Value("process_start_time_seconds");
 
+    /// <summary>Whether the member waits for a store. The page then says nothing about its cluster.</summary>
+    public bool IsOfStoreless => Value("kvstore_waiting_for_store") > 0;
+
     public string Release =>
         All("kvstore_build_info").FirstOrDefault() switch
         {

@@ -5,73 +5,52 @@ using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
+using KvStore.Protocol.Tops;
+using static KvStore.Ctl.MemberReading;
 
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Queries one address for the doctor: first with all calls in parallel, later again to see what has changed. Apart
-/// from pauses, each of these queries takes at most about the call timeout. The first records its failures in the
-/// reading (the collected answers). Not thread-safe.
+/// Queries one address of a <see cref="MemberSurvey"/>: first with all calls in parallel, later again to see what has
+/// changed. Apart from pauses, each of these queries takes at most about the call timeout. The first records its
+/// failures in the reading (the collected answers). Not thread-safe.
 /// </summary>
 internal sealed class MemberVisit(string endpoint, KvClientOptions options, TimeProvider time) : IDisposable
 {
     /// <summary>Added to the timeout, so that a call's own timeout fires first: its error names the cause.</summary>
     private static readonly TimeSpan _grace = TimeSpan.FromSeconds(1);
 
+    /// <summary>A poll asks for the metrics only if the status takes this long, because they cost the server more.</summary>
+    private static readonly TimeSpan _lateStatus = TimeSpan.FromMilliseconds(500);
+
     private static readonly RangeRequest _anyRead = new() { Key = ByteString.CopyFromUtf8("health"), CountOnly = true };
 
-    private readonly KvClient _client = new(options with { Endpoints = [endpoint], FailsFast = true });
+    /// <summary>The poll that runs in the background while the address does not answer.</summary>
+    private Task<MemberReading>? _retry;
+
+    public KvClient Client { get; } = new(options with { Endpoints = [endpoint], FailsFast = true });
 
     public MemberReading Reading { get; private set; } = new(EndpointName.Parse(endpoint));
 
+    /// <summary>Asks all questions. Some wait for a quorum, and some add an entry to etcd's log.</summary>
     public async Task AskAsync(CancellationToken stopping)
     {
         using var limit = Limited(TimeSpan.Zero, stopping);
-        var metrics = TryAsync(MetricsAsync(limit.Token));
         var status = TryAsync(StatusAsync(limit.Token));
-        var members = TryAsync(_client.Cluster.ListAsync(new MemberListRequest(), limit.Token));
-        var read = TryAsync(_client.Kv.RangeAsync(_anyRead, limit.Token));
-        var auth = TryAsync(_client.Auth.StatusAsync(new AuthStatusRequest(), limit.Token));
+        var read = TryReadAsync(limit.Token);
+        var auth = TryAsync(Client.Auth.StatusAsync(new AuthStatusRequest(), limit.Token));
         var handshake = Reading.Name.IsTls
             ? HandshakeAsync(status, limit.Token)
             : Task.FromResult<SeenHandshake?>(null);
-        var (page, metricsFailure) = await metrics;
-        // If the member is down, cancel the other calls, or the client would redial until its timeout.
-        var isStopped = Refusal(metricsFailure) is not null && !status.IsCompleted;
-        if (isStopped)
-            await limit.CancelAsync();
-        // If the member is suspended (has stopped serving), cancel the other calls too. It refuses them, and the client
-        // would keep retrying.
-        var suspension = ReportedConditions.Of((await status).Value).Suspension;
-        if (suspension is not null)
-        {
-            await handshake;
-            await limit.CancelAsync();
-        }
-
-        await Task.WhenAll(status, members, read, auth, handshake);
+        var reading = await IdentifyAsync(status, TryAsync(MetricsAsync(limit.Token)), handshake, limit);
+        await Task.WhenAll(read, auth, handshake);
         stopping.ThrowIfCancellationRequested();
-        var answer = await status;
-        var list = await members;
-        var isOfAnother = page is not null && answer.Value is not null && page.MemberId != answer.Value.Header.MemberId;
         var users = await auth;
-        var isProxy = list.Value?.Members.Any(static member => member.ID == 0) == true;
-        var alarms = IsAboutUsers(answer.Failure)
-            ? (await TryAsync(_client.Maintenance.AlarmsAsync(limit.Token))).Value
-            : null;
-        Reading = new MemberReading(Reading.Name)
+        var alarms = reading.IsDenied ? (await TryAsync(Client.Maintenance.AlarmsAsync(limit.Token))).Value : null;
+        Reading = reading with
         {
-            Status = answer.Value,
-            StatusFailure = isStopped ? new IOException(Refusal(metricsFailure), metricsFailure) : answer.Failure,
-            Metrics = isOfAnother ? null : page,
-            MetricsFailure = isOfAnother ? new IOException("this address leads to several members") : metricsFailure,
-            Members = isProxy ? null : list.Value?.Members,
-            IsProxy = isProxy,
             Alarms = [.. alarms?.Alarms ?? []],
-            MembersFailure = suspension is null
-                ? list.Failure
-                : new IOException($"{KvStoreErrors.SuspendedPrefix}{suspension.Why}: {suspension.Remedy}"),
-            ReadFailure = (await read).Failure is { } failed && !IsAboutUsers(failed) ? failed : null,
+            ReadFailure = await read,
             // Before 3.7, etcd tells only root whether authentication is on.
             HasUsers = users.Value?.Enabled ?? (IsAboutUsers(users.Failure) ? true : null),
             AuthRevision = users.Value?.AuthRevision,
@@ -80,13 +59,30 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
         };
     }
 
+    /// <summary>
+    /// Asks only for the status, the members and, if <paramref name="top"/> is given, that report. These calls need no
+    /// quorum, and are cheap enough to repeat. After a failure, the failure stays while a retry runs in the background,
+    /// so that a member that is down does not delay each round.
+    /// </summary>
+    public async Task PollAsync(TopRequest? top, CancellationToken stopping)
+    {
+        if (_retry is { IsCompleted: false })
+            return;
+        // The status from a successful retry is too old to compare with the other members' statuses.
+        var reading =
+            _retry is not null && await _retry is { Id: null } failed ? failed : await ReadAsync(top, stopping);
+        stopping.ThrowIfCancellationRequested();
+        Reading = reading;
+        _retry = reading.Id is null ? ReadAsync(top, CancellationToken.None) : null;
+    }
+
     /// <summary>Reads the status again. A failed call leaves the earlier status.</summary>
     public async Task RefreshStatusAsync(CancellationToken stopping)
     {
         using var limit = Limited(TimeSpan.Zero, stopping);
         var (status, _) = await TryAsync(StatusAsync(limit.Token));
         if (status is not null && status.Header.MemberId == Reading.Id)
-            Reading = Reading with { Status = status };
+            await TakeLaterStatusAsync(status, limit.Token);
     }
 
     /// <summary>
@@ -115,7 +111,8 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
                 && status.RaftAppliedIndex == status.RaftIndex;
             before = status;
             started = time.GetTimestamp();
-            Reading = Reading with { Status = status, Earlier = earlier, IsAtRest = isAtRest };
+            Reading = Reading with { Earlier = earlier, IsAtRest = isAtRest };
+            await TakeLaterStatusAsync(status, limit.Token);
         }
 
         var page = earlier.Metrics is null ? null : (await TryAsync(MetricsAsync(limit.Token))).Value;
@@ -137,7 +134,7 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
     public async Task<long?> ReadRevisionAsync(IReadOnlyDictionary<ulong, long> seen, CancellationToken stopping)
     {
         using var limit = Limited(TimeSpan.Zero, stopping);
-        var (answer, failure) = await TryAsync(_client.Kv.RangeAsync(_anyRead, limit.Token));
+        var (answer, failure) = await TryAsync(Client.Kv.RangeAsync(_anyRead, limit.Token));
         var higher = seen.Where(earlier => earlier.Value > answer?.Header?.Revision)
             .Select(static earlier => earlier.Key);
         Reading = Reading with { LowerThan = [.. Reading.LowerThan.Union(higher)], MayNotRead = IsAboutUsers(failure) };
@@ -187,11 +184,11 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
         using var limit = Limited(TimeSpan.Zero, stopping);
         var (hash, failure) = await TryAsync(
             mayTakeLong
-                ? new LongCall(_client).RunAsync(
+                ? new LongCall(Client).RunAsync(
                     (sender, ending) => sender.Maintenance.HashKvAsync(request, ending),
                     stopping
                 )
-                : _client.Maintenance.HashKvAsync(request, limit.Token)
+                : Client.Maintenance.HashKvAsync(request, limit.Token)
         );
         // Before 3.6, etcd does not say which revision it has hashed.
         if (hash is { HashRevision: 0 })
@@ -205,7 +202,7 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
             WhyNoHash =
                 hash is not null ? null
                 : IsAboutUsers(failure) ? "it needs the role root"
-                : MemberReading.Words(failure),
+                : Words(failure),
         };
     }
 
@@ -213,7 +210,92 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
 
     public void SkipHash(string? why) => Reading = Reading with { Hash = null, WhyNoHash = why };
 
-    public void Dispose() => _client.Dispose();
+    public void Dispose() => Client.Dispose();
+
+    private async Task<MemberReading> ReadAsync(TopRequest? top, CancellationToken stopping)
+    {
+        using var limit = Limited(TimeSpan.Zero, stopping);
+        var status = TryAsync(StatusAsync(limit.Token));
+        var report = top is null
+            ? Task.FromResult<(TopResponse? Value, Exception? Failure)>(default)
+            : TryAsync(Client.Maintenance.TopAsync(top, limit.Token));
+        var reading = await IdentifyAsync(status, MetricsUnlessAnsweredAsync(), report, limit);
+        var (answer, failure) = await report;
+        return reading with
+        {
+            Top = answer,
+            TopAnswered = time.GetElapsedTime(0),
+            TopFailure = failure,
+            // A learner refuses to list the members, but its report has them.
+            Members = reading.Members ?? answer?.Members,
+        };
+
+        async Task<(MetricsPage? Value, Exception? Failure)> MetricsUnlessAnsweredAsync()
+        {
+            await Task.WhenAny(status, Task.Delay(_lateStatus, time, limit.Token));
+            var hasAnswered = status.IsCompleted && (await status).Value is not null;
+            return hasAnswered ? default : await TryAsync(MetricsAsync(limit.Token));
+        }
+    }
+
+    /// <summary>
+    /// Learns which member answers here, and which members it knows. If the member cannot answer the caller's other
+    /// calls, this cancels <paramref name="limit"/>, because the client would repeat them until its timeout. It first
+    /// waits for <paramref name="needed"/>, if the member can answer that.
+    /// </summary>
+    private async Task<MemberReading> IdentifyAsync(
+        Task<(StatusResponse? Value, Exception? Failure)> status,
+        Task<(MetricsPage? Value, Exception? Failure)> metrics,
+        Task needed,
+        CancellationTokenSource limit
+    )
+    {
+        var members = TryAsync(Client.Cluster.ListAsync(new MemberListRequest(), limit.Token));
+        var (page, metricsFailure) = await metrics;
+        var whyNoCalls = page is { IsOfStoreless: true } ? "the member waits for a store" : Refusal(metricsFailure);
+        if (whyNoCalls is not null && !status.IsCompleted)
+            await limit.CancelAsync();
+        var (answer, statusFailure) = await status;
+        var suspension = ReportedConditions.Of(answer).Suspension;
+        if (suspension is not null)
+        {
+            await needed;
+            await limit.CancelAsync();
+        }
+
+        var list = await members;
+        var isOfAnother = page is not null && answer is not null && page.MemberId != answer.Header.MemberId;
+        var isProxy = list.Value?.Members.Any(static member => member.ID == 0) == true;
+        var isAbsent = answer is null && whyNoCalls is not null && !IsAboutUsers(statusFailure);
+        var absence = isAbsent ? new IOException(whyNoCalls, metricsFailure) : null;
+        return new MemberReading(Reading.Name)
+        {
+            Status = answer,
+            StatusFailure = absence ?? statusFailure,
+            Metrics = isOfAnother ? null : page,
+            MetricsFailure = isOfAnother ? new IOException("this address leads to several members") : metricsFailure,
+            Members = isProxy ? null : list.Value?.Members,
+            IsProxy = isProxy,
+            MembersFailure = suspension is null
+                ? absence ?? list.Failure
+                : new IOException($"{KvStoreErrors.SuspendedPrefix}{suspension.Why}: {suspension.Remedy}"),
+        };
+    }
+
+    /// <summary>Repeats a failed read if the member has since been promoted, or has found another leader.</summary>
+    private async Task TakeLaterStatusAsync(StatusResponse status, CancellationToken cancellation)
+    {
+        var isOutdated = Reading.ReadFailure is not null && status.Leader != 0 && !Reading.HasRoleAsIn(status);
+        var failure = isOutdated ? await TryReadAsync(cancellation) : Reading.ReadFailure;
+        Reading = Reading with { Status = status, ReadFailure = failure };
+    }
+
+    /// <summary>Returns why a linearizable read fails, or null.</summary>
+    private async Task<Exception?> TryReadAsync(CancellationToken cancellation)
+    {
+        var (_, failure) = await TryAsync(Client.Kv.RangeAsync(_anyRead, cancellation));
+        return IsAboutUsers(failure) ? null : failure;
+    }
 
     private CancellationTokenSource Limited(TimeSpan pauses, CancellationToken stopping)
     {
@@ -225,12 +307,12 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
     }
 
     private async Task<StatusResponse> StatusAsync(CancellationToken cancellation) =>
-        await _client.Maintenance.StatusWithConditionsAsync(cancellation) is { Header: not null } status
+        await Client.Maintenance.StatusWithConditionsAsync(cancellation) is { Header: not null } status
             ? status
             : throw new IOException("the status has no header");
 
     private async Task<MetricsPage> MetricsAsync(CancellationToken cancellation) =>
-        new MetricsPage(await _client.Maintenance.MetricsAsync(cancellation)) is { MemberId: not null } page
+        new MetricsPage(await Client.Maintenance.MetricsAsync(cancellation)) is { MemberId: not null } page
             ? page
             : throw new IOException("/metrics is not that of a member");
 
@@ -251,12 +333,7 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
             ? refused.Message.ToLowerInvariant()
             : null;
 
-    private static bool IsAboutUsers(Exception? failure) =>
-        failure
-            is GrpcException { Code: StatusCode.PermissionDenied }
-                or GrpcException { Status.Message: "etcdserver: user name is empty" };
-
-    private static async Task<(T? Value, Exception? Failure)> TryAsync<T>(Task<T> call)
+    public static async Task<(T? Value, Exception? Failure)> TryAsync<T>(Task<T> call)
         where T : class
     {
         try

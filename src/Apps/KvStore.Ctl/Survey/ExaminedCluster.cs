@@ -4,7 +4,7 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Everything that an <see cref="Examination"/> has read. `Now` is the time at which it ended. `Members` is sorted by
+/// Everything that a <see cref="MemberSurvey"/> has read. `Now` is the time at which it ended. `Members` is sorted by
 /// name, and empty if no endpoint returned a member list. `Strays` are the given endpoints that belong to no member.
 /// </summary>
 internal sealed record ExaminedCluster(
@@ -27,15 +27,41 @@ internal sealed record ExaminedCluster(
     public Prescriptions Advice => new(this);
 
     /// <summary>
-    /// The reading (collected answers) of each member that answered, and has not seceded. If there is no member list,
-    /// the readings of the given endpoints.
+    /// The reading (collected answers) of each member that answered, has a store, and has not seceded. If there is no
+    /// member list, the readings of the given endpoints.
     /// </summary>
-    public IEnumerable<MemberReading> Readings =>
+    public IEnumerable<MemberReading> Readings => Answers.Where(static reading => !reading.WaitsForStore);
+
+    /// <summary>The <see cref="Readings"/>, and those of the members that wait for a store.</summary>
+    public IEnumerable<MemberReading> Answers =>
         Members.Count > 0
             ? Members
                 .Where(member => member.HasAnswered && !HasSeceded(member))
                 .Select(static member => member.Reading!)
             : Strays.Where(static stray => stray.Id is not null).DistinctBy(static stray => stray.Id);
+
+    /// <summary>The raised alarms, from the statuses if possible, because the call that lists them needs a quorum.</summary>
+    public IEnumerable<(AlarmType Type, ulong Member)> Alarms
+    {
+        get
+        {
+            var reported = Readings
+                .SelectMany(static reading => reading.Conditions.Alarms)
+                .Select(static alarm => ((AlarmType)alarm.Type, alarm.Member));
+            var listed = Readings
+                .SelectMany(static reading => reading.Alarms)
+                .Select(static alarm => (alarm.Alarm, alarm.MemberID));
+            return reported.Union(listed);
+        }
+    }
+
+    public IEnumerable<StatusResponse> Statuses =>
+        Readings.Select(static reading => reading.Status).OfType<StatusResponse>();
+
+    /// <summary>The committed entries that a member has not applied.</summary>
+    public ulong LagOf(StatusResponse status) =>
+        Statuses.Select(static other => other.RaftIndex).Append(status.RaftAppliedIndex).Max()
+        - status.RaftAppliedIndex;
 
     /// <summary>
     /// True if the member answers, but lists none of the other members, because a recovery or --force-new-cluster has
@@ -54,7 +80,7 @@ internal sealed record ExaminedCluster(
     /// in their metrics.
     /// </summary>
     public CatchUpReport? CatchUpOf(ulong id) =>
-        ReportedConditions.CatchUpOf(id, Readings.Select(static reading => reading.Status))
+        ReportedConditions.CatchUpOf(id, Statuses)
         ?? (
             IsNamedBy("etcd_network_snapshot_send_inflights_total", "To", id)
                 ? new CatchUpReport { Member = id, Text = "is catching up: it receives a snapshot" }
@@ -104,4 +130,9 @@ internal sealed record ExaminedMember(Member Member, MemberReading? Reading)
     public bool IsGiven { get; init; }
 
     public bool HasAnswered => Reading?.Id == Member.ID && !IsForeign;
+
+    /// <summary>Null unless the member itself has answered.</summary>
+    public MemberReading? OwnReading => HasAnswered ? Reading : null;
+
+    public bool WaitsForStore => OwnReading is { WaitsForStore: true };
 }
