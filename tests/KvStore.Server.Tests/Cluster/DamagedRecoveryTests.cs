@@ -75,6 +75,34 @@ public sealed class DamagedRecoveryTests : IDisposable
     }
 
     [Fact]
+    public async Task Export_OfADamagedDirectory_HasTheReadableKeys_ListsTheOthers_AndChangesNothing()
+    {
+        await StartWithoutTheLogsBeginningAsync();
+        await PutAsync("lost");
+        var lost = await PutAsync("lost");
+        var sound = await PutAsync("sound");
+        await RestartAsync();
+        await PutAsync("only in the log");
+        await _member.KillAsync();
+        Damage(lost);
+        var before = Checksums(Data);
+        var file = _folder.Combine("keys.jsonl");
+
+        var export = await Kvctl.Plain.RunAsync("export", "--data-dir", Data, "--output", file);
+
+        export.ExitCode.Should().Be(1);
+        export
+            .Errors.Should()
+            .ContainAll("lost key: \"lost\"\n", "keys exported: 2,", "the export is written, but lacks");
+        (await File.ReadAllTextAsync(file))
+            .Should()
+            .ContainAll("only in the log", sound.ToBase64())
+            .And.NotContain("\"lost\"");
+        (await Kvctl.Plain.RunAsync("export", "sound", "--data-dir", Data)).ExitCode.Should().Be(0);
+        Checksums(Data).Should().Equal(before);
+    }
+
+    [Fact]
     public async Task DamagedCompactedValue_CostsNothing_NotEvenTheHistory()
     {
         await StartWithoutTheLogsBeginningAsync();
@@ -155,6 +183,7 @@ public sealed class DamagedRecoveryTests : IDisposable
 
         recovery.ExitCode.Should().Be(1);
         recovery.Errors.Should().ContainAll("leases, users or members cannot be read", ".sst", "restore a backup");
+        recovery.Errors.Should().MatchRegex("start all members first.*recover another member");
         Checksums(Data).Should().Equal(before);
     }
 

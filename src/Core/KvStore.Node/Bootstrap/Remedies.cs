@@ -2,7 +2,10 @@ using KvStore.Platform;
 
 namespace KvStore.Node;
 
-/// <summary>The advice that ends an error about a member's unusable data.</summary>
+/// <summary>
+/// The advice that ends an error about a member's unusable data. Each names the way that loses least first: start all
+/// members or make room, rebuild one member, export what can be read, and only then recover or restore.
+/// </summary>
 public static class Remedies
 {
     /// <summary>
@@ -11,7 +14,7 @@ public static class Remedies
     /// </summary>
     public const string Rejoin =
         "remove the member from the cluster and add it again with an empty data directory, but keep the old one. If the other members have no majority, "
-        + "stop all, and run \"kvctl member recover\" for the one with the newest data (--dry-run shows what each has), or restore a backup";
+        + "first start those that are down. Only if that fails, stop all, and run \"kvctl member recover\" for the one with the newest data (--dry-run shows what each has), or restore a backup";
 
     /// <summary>The advice for a cluster's only member, whose store is sound but ahead of its log.</summary>
     public const string RecoverAlone =
@@ -20,7 +23,8 @@ public static class Remedies
 
     /// <summary>The advice for a damaged store that no peer can replace.</summary>
     public const string SaveReadableKeys =
-        "stop this member, and run \"kvctl member recover\", which saves every readable key, or restore a backup";
+        "stop this member, and save its readable keys with \"kvctl export --data-dir DIR\". Then run \"kvctl member recover\", "
+        + "whose --dry-run lists the keys that it loses, or restore a backup";
 
     /// <summary>The way out for a refused directory, and what it costs (FENCE-3).</summary>
     public const string AfterRefusal =
@@ -40,8 +44,14 @@ public static class Remedies
 
     /// <summary>The advice for a damaged store beside a sound log.</summary>
     public const string ReplaceStore =
-        "the log is sound, so a member with peers fetches a sound store from them when it starts. Otherwise put the file back from a complete copy, "
-        + "or run \"kvctl member recover\" with this member's --data-dir and any --wal-dir, or restore a backup";
+        "the log is sound, so a member with peers fetches a sound store from them when it starts, and loses nothing: start all members, and make room for a second store. "
+        + "Otherwise put the file back from a complete copy. Only if no member has a sound store, save the readable keys with \"kvctl export\", "
+        + "and then run \"kvctl member recover\" with this member's --data-dir and any --wal-dir, or restore a backup";
+
+    /// <summary>The advice for a store that no tool can read, beside a log that may have the newest writes.</summary>
+    public const string StartAll =
+        "start all members first: this one then fetches a sound store from a peer, and keeps the writes in its log, which that peer may lack. "
+        + "Only if that fails, recover another member, or restore a backup";
 
     /// <summary>The ways in which a message can already end with advice.</summary>
     private static readonly string[] _advice = ["restore a backup", "restore a snapshot", "kvctl snapshot restore"];

@@ -52,7 +52,7 @@ internal static class FenceReasons
 
     public static string ContinueWith(string member) =>
         "Check that each member has its disk mounted. "
-        + $"If the other members have no majority, stop all, and run \"kvctl member recover\" for {member}, "
+        + $"If the other members have no majority, first start those that are down. Only if that fails, stop all, and run \"kvctl member recover\" for {member}, "
         + "unless --dry-run shows newer data on another member";
 
     public static string Diverged(MemberId self) =>

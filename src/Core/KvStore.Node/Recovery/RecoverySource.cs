@@ -186,7 +186,7 @@ public sealed class RecoverySource(IFileSystem files, NodeOptions options)
     ) => RecoveredData.Open(new UnwrittenFiles(files), new UnwrittenStores(open), options, changes, progress ?? new());
 
     private static StorageException Refusal(string fact, StorageException damage) =>
-        new(StorageFailure.Corrupt, $"{fact} ({damage.Message}); recover another member, or restore a backup", damage);
+        new(StorageFailure.Corrupt, $"{fact} ({damage.Message}); {Remedies.StartAll}", damage);
 }
 
 /// <summary>Where a replay of the log ends, and how far it has got.</summary>
