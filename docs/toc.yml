@@ -27,7 +27,6 @@
   - {name: Kubernetes' objects, href: operate/decode.md}
   - {name: Audit trail, href: operate/audit.md}
   - {name: Limit a tenant, href: operate/limits.md}
-  - {name: Kubernetes tenants, href: operate/tenants.md}
   - {name: Proxies, href: operate/proxies.md}
   - {name: Take over from etcd, href: operate/takeover.md}
   - {name: Move from or to etcd, href: operate/move.md}
@@ -40,7 +39,6 @@
   - {name: Find your symptom, href: troubleshoot/index.md}
   - {name: A majority is lost, href: troubleshoot/majority.md}
   - {name: A member with the wrong data, href: troubleshoot/wrong-data.md}
-  - {name: Members differ, href: troubleshoot/members-differ.md}
   - {name: Out of space, href: troubleshoot/space.md}
   - {name: Overload, href: troubleshoot/overload.md}
   - {name: Slow or damaged disks, href: troubleshoot/disks.md}
@@ -77,5 +75,7 @@
   - {name: The proxies in detail, href: reference/proxies.md}
   - {name: The .NET client in detail, href: reference/client.md}
   - {name: Kubernetes without Helm, href: reference/manifests.md}
+  - {name: Kubernetes tenants, href: reference/tenants.md}
+  - {name: Members differ, href: reference/members-differ.md}
   - {name: Rare procedures, href: reference/procedures.md}
   - {name: Steps for old releases, href: reference/old-releases.md}

@@ -29,7 +29,7 @@ public sealed partial class TroubleshootLinkTests
     [InlineData("a-majority-is-lost", "majority.md")]
     [InlineData("continue-with-one-member", "majority.md#continue-with-one-member")]
     [InlineData("a-member-with-the-wrong-data", "wrong-data.md")]
-    [InlineData("the-alarm-corrupt", "members-differ.md#the-alarm-corrupt")]
+    [InlineData("the-alarm-corrupt", "../reference/members-differ.md#the-alarm-corrupt")]
     [InlineData("the-quota-is-full", "space.md#the-quota-is-full")]
     [InlineData("the-keys-do-not-fit-into-memory", "space.md#the-keys-do-not-fit-into-memory")]
     [InlineData("a-full-disk", "space.md#a-full-disk")]

@@ -20,7 +20,7 @@ public static partial class OperationsGuide
         "troubleshoot/index",
         "troubleshoot/majority",
         "troubleshoot/wrong-data",
-        "troubleshoot/members-differ",
+        "reference/members-differ",
         "troubleshoot/space",
         "troubleshoot/overload",
         "troubleshoot/disks",

@@ -3,7 +3,7 @@ using KvStore.Testing;
 namespace KvStore.Machines.Tests;
 
 /// <summary>
-/// Runs the command blocks of docs/operate/tenants.md on loopback. Two real Kubernetes API servers, the tenants, share
+/// Runs the command blocks of docs/reference/tenants.md on loopback. Two real Kubernetes API servers, the tenants, share
 /// a single-member cluster. One tenant's keys are backed up, rolled back, and moved to a cluster whose revision is far
 /// lower.
 /// </summary>
@@ -18,7 +18,7 @@ public sealed class TenantTests : IDisposable
     private static readonly string _programs = Path.Combine(Checkout.Root, ".cache/publish");
     private static readonly string _kubernetes = Path.Combine(Checkout.Root, ".cache/kubernetes/bin");
 
-    private readonly Dictionary<string, string> _blocks = ShellText.BlocksOf("docs/operate/tenants.md");
+    private readonly Dictionary<string, string> _blocks = ShellText.BlocksOf("docs/reference/tenants.md");
     private readonly HashSet<string> _blocksRun = [];
     private readonly TestFolder _folder = new();
     private readonly Stack<IDisposable> _processes = new();
