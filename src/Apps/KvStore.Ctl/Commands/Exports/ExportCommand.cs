@@ -88,7 +88,7 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
             throw CtlException.BadArguments("--output and --snapshot name the same file");
         return WholeFile.WriteAsync(target, WriteAsync, call.Stopping);
 
-        async Task<string> WriteAsync(FileStream file)
+        async Task<Summary> WriteAsync(FileStream file)
         {
             await using var text = new StreamWriter(file, Encoding.Latin1, leaveOpen: true);
             var export = new ExportCommand(call, prefix, text);
