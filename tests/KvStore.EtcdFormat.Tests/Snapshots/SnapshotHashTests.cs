@@ -23,14 +23,6 @@ public sealed class SnapshotHashTests
         hash.HashRevision.Value.Should().Be(1 + Keys);
     }
 
-    [Fact]
-    public void Hash_AtANegativeRevision_IsThatOfTheLatest()
-    {
-        using var store = StoreWith(keys: 3, keyBytes: 100);
-
-        SnapshotHash.Of(store, new Revision(-1)).Should().Be(SnapshotHash.Of(store, Revision.Zero));
-    }
-
     private static IOrderedStore StoreWith(int keys, int keyBytes)
     {
         var store = new SimulatedStoreProvider(new Prng(1), new SimulatedStoreOptions()).Open("db");

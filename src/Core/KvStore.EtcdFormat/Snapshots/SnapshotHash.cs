@@ -24,8 +24,7 @@ public sealed record SnapshotHash(uint Hash, Revision HashRevision, long Compact
             throw new StorageException(StorageFailure.NotFound, "mvcc: required revision is a future revision");
         if (at > Revision.Zero && at < history.Compacted)
             throw new StorageException(StorageFailure.NotFound, "mvcc: required revision has been compacted");
-        // As at a running member, a negative revision means the latest one.
-        var hash = history.BeginHash(at > Revision.Zero ? at : Revision.Zero);
+        var hash = history.BeginHash(at);
         for (long hashed = RevisionsAtOnce; !hash.Next(RevisionsAtOnce); hashed += RevisionsAtOnce)
             onHashed?.Invoke(hashed);
 
