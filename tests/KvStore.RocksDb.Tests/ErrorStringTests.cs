@@ -54,6 +54,8 @@ public sealed class ErrorStringTests
         "Corruption: IO error: While open a file for random read: /d/000009.sst: Too many open files in system",
         StorageFailure.TooManyFiles
     )]
+    [InlineData("IO error: `/d' exists but is not a directory", StorageFailure.Unexplained)]
+    [InlineData("Invalid argument: Direct I/O is not supported by the specified DB.", StorageFailure.Unexplained)]
     [InlineData("IO error: While fdatasync: /d/000009.sst: Input/output error", StorageFailure.Io)]
     [InlineData("Invalid argument: Directory exists", StorageFailure.Io)]
     public void Classify_TextOfTheLibrary_IsTheDoorsFailure(string text, StorageFailure expected) =>

@@ -62,6 +62,9 @@ public enum StorageFailure
     /// <summary>The kernel lacks the memory for the call. The store is not damaged.</summary>
     NoMemory,
 
+    /// <summary>A call that reads no data has failed, and a library has dropped its cause.</summary>
+    Unexplained,
+
     /// <summary>
     /// A read that must not wait for the disk found its data only on disk. Nothing is wrong with the store.
     /// </summary>

@@ -12,6 +12,7 @@ public sealed class FailedCallTests
 {
     [Theory]
     [InlineData("opendir", "./member/wal", DiskError.InputOutput)]
+    [InlineData("seek", "./member/identity", DiskError.InputOutput)]
     [InlineData("opendir", "./member/snap/db-#", DiskError.NoMemory)]
     [InlineData("stat", "./member/snap/db-#/CURRENT", DiskError.NoMemory)]
     [InlineData("access", "./member/snap/db-#/CURRENT", DiskError.NoMemory)]

@@ -141,7 +141,7 @@ internal sealed class StoreWarmUp(MemoryBudget budget, ILogger logger)
         {
             // A snapshot has replaced the store.
         }
-        catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
+        catch (Exception failed) when (failed is IOException or UnauthorizedAccessException or NotSupportedException)
         {
             var error = PinnedDirectories.WithNames(failed.Message);
             logger.Warn("failed to load the store into the page cache", ("error", error));

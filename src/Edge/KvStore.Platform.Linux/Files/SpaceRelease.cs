@@ -188,7 +188,8 @@ public sealed class SpaceRelease : IDisposable
 
                 pause = Step() ? _stepPause / Math.Max(1, (double)WaitingBytes() / UnhurriedBytesMax) : _pollInterval;
             }
-            catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
+            catch (Exception exception)
+                when (exception is IOException or UnauthorizedAccessException or NotSupportedException)
             {
                 // A directory was removed while it was read. Files that are not open here are freed by the system as
                 // usual.

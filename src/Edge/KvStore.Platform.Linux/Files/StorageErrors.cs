@@ -31,6 +31,8 @@ public static class StorageErrors
         {
             FileNotFoundException or DirectoryNotFoundException => StorageFailure.NotFound,
             UnauthorizedAccessException => StorageFailure.PermissionDenied,
+            // .NET reports any failure of lseek as a file that does not support seeking.
+            NotSupportedException => StorageFailure.Unexplained,
             // On Unix, the HResult of an I/O error is the error number.
             IOException => FailureOf(exception.HResult),
             _ => null,

@@ -103,6 +103,10 @@ internal static class ErrorString
                 return StorageErrors.FailureOf(error);
         }
 
+        // RocksDB says this after any failed stat of its directory, and after any failed trial opening of CURRENT that
+        // succeeds when it is repeated (CreateDirIfMissing in env/fs_posix.cc, Recover in db/db_impl/db_impl_open.cc).
+        if (Has(text, "exists but is not a directory") || Has(text, "Direct I/O is not supported"))
+            return StorageFailure.Unexplained;
         if (text.StartsWith("Corruption:", StringComparison.Ordinal))
             return StorageFailure.Corrupt;
         if (text.StartsWith("NotFound:", StringComparison.Ordinal) || Has(text, "No such file or directory"))

@@ -180,6 +180,10 @@ internal static class StoreDirectory
                 refused
             );
         }
+        catch (NotSupportedException failed)
+        {
+            throw new StorageException(StorageFailure.Unexplained, $"a file of the store: {failed.Message}", failed);
+        }
         catch (IOException failed)
         {
             var failure = ErrorString.Classify(failed.Message);

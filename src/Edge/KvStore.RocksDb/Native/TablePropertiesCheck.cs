@@ -27,7 +27,7 @@ internal static class TablePropertiesCheck
         {
             return Path.GetFileName(Directory.EnumerateFiles(directory, "*.sst").FirstOrDefault(IsMalformed));
         }
-        catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
+        catch (Exception failed) when (failed is IOException or UnauthorizedAccessException or NotSupportedException)
         {
             // RocksDB's own error names a file that cannot be read.
             return null;
