@@ -211,8 +211,7 @@ internal sealed partial class FailedCallCluster : IDisposable
 /// <param name="IsAfterKill">The run before the start ends with SIGKILL instead of SIGTERM.</param>
 internal sealed record StartTrial(FileCall Call, DiskError Error, bool IsAfterKill)
 {
-    public override string ToString() =>
-        $"{Error} at {Call.Function} {Call.Ordinal} of {Call.File} after a {(IsAfterKill ? "kill" : "stop")}";
+    public override string ToString() => $"{Error} at {Call} after a {(IsAfterKill ? "kill" : "stop")}";
 }
 
 /// <param name="WasReached">False if this start did not make the call, so that nothing has failed.</param>

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text.RegularExpressions;
 using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
@@ -6,7 +7,8 @@ namespace KvStore.Server.Tests;
 /// <summary>
 /// Fails each call on a file of a start once, in turn, with EIO and with ENOMEM, after an orderly stop and after a kill.
 /// No store is replaced, no stack trace is printed, and the member serves its keys after at most one restart.
-/// KVSTORE_START_TRIALS is "all", or a range of trials such as 100..199.
+/// KVSTORE_START_TRIALS is "all", a range of trials such as 100..199, or a regular expression for their calls, such as
+/// "stat 3 of .*CURRENT". The numbers differ a little from run to run.
 /// </summary>
 [Trait("Tier", "soak")]
 public sealed class FailedCallSoakTests(ITestOutputHelper output)
@@ -30,7 +32,7 @@ public sealed class FailedCallSoakTests(ITestOutputHelper output)
         output.WriteLine($"a start makes {calls.Count} calls");
         var results = new List<TrialResult>();
 
-        foreach (var (number, call) in calls.Index().Take(ChosenRange()))
+        foreach (var (number, call) in calls.Index().Where(static listed => IsChosen(listed.Index, listed.Item)))
         {
             var trial = new StartTrial(call, error, isAfterKill);
             var result = await cluster.RunAsync(trial);
@@ -47,10 +49,14 @@ public sealed class FailedCallSoakTests(ITestOutputHelper output)
         reached.Should().BeGreaterThan((int)(ReachedShareMin * results.Count));
     }
 
-    private static Range ChosenRange() =>
-        Chosen!.Split("..") is [var first, var last]
-            ? int.Parse(first, CultureInfo.InvariantCulture)..(int.Parse(last, CultureInfo.InvariantCulture) + 1)
-            : Range.All;
+    private static bool IsChosen(int number, FileCall call)
+    {
+        var isRange = Regex.IsMatch(Chosen!, @"^\d+\.\.\d+$");
+        if (!isRange)
+            return Chosen == "all" || Regex.IsMatch(call.ToString(), Chosen!);
+        var ends = Array.ConvertAll(Chosen!.Split(".."), static end => int.Parse(end, CultureInfo.InvariantCulture));
+        return ends[0] <= number && number <= ends[1];
+    }
 
     private static string Describe(TrialResult result) =>
         result switch

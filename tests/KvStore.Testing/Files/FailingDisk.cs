@@ -226,7 +226,10 @@ public sealed class FailingDisk : IDisposable
 /// <param name="Function">Such as "open" or "stat". Variants of a function share its name.</param>
 /// <param name="File">A path such as "./member/snap/db-#/#.sst", with '#' in place of each number.</param>
 /// <param name="Ordinal">Counts the calls of this function on such files, from 1.</param>
-public sealed record FileCall(string Function, string File, int Ordinal);
+public sealed record FileCall(string Function, string File, int Ordinal)
+{
+    public override string ToString() => $"{Function} {Ordinal} of {File}";
+}
 
 /// <summary>Linux's error numbers.</summary>
 public enum DiskError
