@@ -73,6 +73,11 @@ public interface IFile : IDisposable
     /// <summary>Reads up to the span's length; returns less only at the end of the file.</summary>
     int ReadAt(long offset, Span<byte> destination);
 
+    /// <summary>
+    /// Makes the next read of these synced bytes go to the disk. The default suits files without a cache.
+    /// </summary>
+    void Evict(long offset, long bytes) { }
+
     void Truncate(long length);
 
     /// <summary>

@@ -19,6 +19,9 @@ internal sealed class EntryLocations
     private EntryLocation _run;
     private LogIndex _last;
 
+    /// <summary>No search begins before this place, because damaged records lie before it.</summary>
+    public LogPlace Floor { get; set; }
+
     /// <summary>Call this for every entry record, in the order of the files.</summary>
     public void OnWritten(LogIndex index, ulong sequence, long offset)
     {
@@ -44,12 +47,11 @@ internal sealed class EntryLocations
         // Fall back to the oldest segment: entries that a later leader has rewritten may be stored in it with indexes
         // below the first index in its name.
         var best = new EntryLocation(index, segments[Math.Max(segment, 0)].Name.Sequence, 0);
+        if (Floor.IsAfter(best.Place))
+            best = new EntryLocation(index, Floor.Sequence, Floor.Offset);
         foreach (var location in _locations)
         {
-            if (
-                location.Index <= index
-                && (location.Sequence, location.Offset).CompareTo((best.Sequence, best.Offset)) > 0
-            )
+            if (location.Index <= index && location.Place.IsAfter(best.Place))
                 best = location;
         }
 
@@ -57,4 +59,7 @@ internal sealed class EntryLocations
     }
 }
 
-internal readonly record struct EntryLocation(LogIndex Index, ulong Sequence, long Offset);
+internal readonly record struct EntryLocation(LogIndex Index, ulong Sequence, long Offset)
+{
+    public LogPlace Place => new(Sequence, Offset);
+}

@@ -14,25 +14,35 @@ internal sealed class LogOpening
 
     private const int ChunkBytes = 1 << 20;
 
+    /// <summary>Each damaged stretch may cost a read of its whole segment. A disk with more of them is lost.</summary>
+    private const int SkipsMax = 64;
+
     private readonly LogDirectory _directory;
     private readonly WalOptions _options;
     private readonly Replay _replay;
     private readonly List<SegmentName> _stale = [];
+    private readonly int _skipsMax;
+    private int _skips;
     private SegmentTail _tail;
     private long _provenEnd;
     private StorageException? _lostEnd;
+    private StorageException? _finalDamage;
 
-    public LogOpening(LogDirectory directory, WalOptions options)
+    /// <summary>False after a segment whose last records were damaged.</summary>
+    private bool _knowsLastChecksum;
+
+    private LogOpening(LogDirectory directory, WalOptions options, int skipsMax)
     {
         _directory = directory;
         _options = options;
+        _skipsMax = skipsMax;
         _replay = new Replay(options.LoadedBytesMax);
     }
 
     public List<SegmentExtent> Segments { get; } = [];
 
-    /// <summary>True if the last segment is sealed: writing continues in a new one.</summary>
-    public bool IsSealed => _replay.IsSealed;
+    /// <summary>True if the last segment is sealed, or ends at damage: writing continues in a new one.</summary>
+    public bool IsSealed => _replay.IsSealed || _finalDamage is not null;
 
     public LogMark Mark => _replay.Snapshot;
 
@@ -45,7 +55,35 @@ internal sealed class LogOpening
     public uint LastChecksum { get; private set; }
 
     /// <summary>Reads and checks the segments. <paramref name="marked"/> is the one that the marker names.</summary>
-    public WalRecovery Read(List<SegmentName> names, SegmentName? marked)
+    public static (LogOpening Opening, WalRecovery Recovered) Read(
+        LogDirectory directory,
+        WalOptions options,
+        List<SegmentName> names,
+        SegmentName? marked
+    )
+    {
+        var opening = new LogOpening(directory, options, options.SkipsOldDamage ? SkipsMax : 0);
+        if (options.EndsAtDamageAfter is not { } stored)
+            return (opening, opening.ReadSegments(names, marked));
+        // Only the end of the log shows what a damaged stretch has cost. So each attempt ends one stretch earlier.
+        while (true)
+        {
+            try
+            {
+                var recovered = opening.ReadSegments(names, marked);
+                if (opening._skips == 0 || recovered.Mark <= LogIndex.Max(stored, recovered.WrittenMark))
+                    return (opening, recovered);
+            }
+            catch (StorageException failed) when (opening._skips > 0 && failed.MayBeDamage)
+            {
+                // The records after the last stretch do not tell how the log ends.
+            }
+
+            opening = new LogOpening(directory, options, opening._skips - 1);
+        }
+    }
+
+    private WalRecovery ReadSegments(List<SegmentName> names, SegmentName? marked)
     {
         names = NewestRun(names);
         var kept = CountKept(names);
@@ -56,16 +94,22 @@ internal sealed class LogOpening
         else
             Measure(names[..kept]);
         for (var i = kept; i < names.Count; i++)
-            ReadOne(names[i], isFirst: i == kept, isLast: i == names.Count - 1, marked);
+        {
+            if (_finalDamage is null)
+                ReadOne(names[i], isLast: i == names.Count - 1, marked);
+            else
+                _stale.Add(names[i]);
+        }
+
         if (_lostEnd is not null && !_options.AcceptsLostEnd)
             throw _lostEnd;
-        var recovery = _replay.Finish(_directory, Segments, _tail.TornBytes);
+        var recovery = _replay.Finish(_directory, Segments, _tail.TornBytes, _finalDamage ?? _replay.Gap);
         if (_options.Identity is { } expected && expected != recovery.Identity)
             throw new StorageException(
                 StorageFailure.Corrupt,
                 $"the log belongs to {recovery.Identity}, not to {expected}"
             );
-        return recovery with { LostEnd = _lostEnd?.Message };
+        return recovery with { LostEnd = (_finalDamage ?? _lostEnd)?.Message, EndsAtDamage = _finalDamage is not null };
     }
 
     /// <summary>Removes needless files and makes the log's end durable. Returns the last segment, open.</summary>
@@ -133,26 +177,75 @@ internal sealed class LogOpening
         }
     }
 
-    private void ReadOne(SegmentName name, bool isFirst, bool isLast, SegmentName? marked)
+    private void ReadOne(SegmentName name, bool isLast, SegmentName? marked)
     {
         using var file = _directory.OpenForReading(name);
         var reader = new SegmentReader(file, name.Sequence);
-        var path = _directory.PathOf(name);
-        _replay.Read(reader, name, path);
-        if (!isFirst && reader.ChecksumBefore != LastChecksum)
-            throw WalErrors.Damaged(path, 0, "the segment does not continue the previous segment");
-        if (!isLast && !_replay.IsSealed)
-            throw WalErrors.Damaged(path, reader.NextOffset, "no valid record follows, but there is a later segment");
-        if (!_replay.IsSealed)
-            _tail = SegmentTail.Inspect(reader);
-        if (_tail.Damage is not null && !(_options.MayGrow && HasGrown(file, name, reader)))
-            throw WalErrors.Damaged(path, _tail.DamageOffset, _tail.Damage);
-        if (isLast)
+        var damage = ReadChain(file, reader, name, isLast);
+        if (_knowsLastChecksum && reader.NextOffset > 0 && reader.ChecksumBefore != LastChecksum)
+            throw WalErrors.Damaged(_directory.PathOf(name), 0, "the segment does not continue the previous segment");
+        while (damage is not null && TrySkip(reader, damage, isLast))
+        {
+            var skipped = damage;
+            var resumedAt = reader.NextOffset;
+            damage = ReadChain(file, reader, name, isLast);
+            // Unless a record was written after a sync of the damaged place, the records may be those of a torn batch.
+            if (damage is null && !_replay.IsSealed && reader.DurableBefore < resumedAt)
+                throw skipped;
+        }
+
+        _knowsLastChecksum = damage is null;
+        if (isLast && damage is null)
             _lostEnd = FindLostEnd(reader, name, marked);
         Segments.Add(new SegmentExtent(name, reader.FileLength));
         EndOffset = reader.NextOffset;
         LastChecksum = reader.LastChecksum;
         _provenEnd = reader.DurableBefore;
+    }
+
+    // Replays records up to the segment's seal or the log's end, and returns the damage that comes before those.
+    private StorageException? ReadChain(IFile file, SegmentReader reader, SegmentName name, bool isLast)
+    {
+        var path = _directory.PathOf(name);
+        try
+        {
+            _replay.Read(reader, name, path);
+            if (_replay.IsSealed)
+                return null;
+            if (reader.NextOffset == 0)
+                return WalErrors.Damaged(path, 0, "the head of the segment cannot be read");
+            if (!isLast)
+                return WalErrors.Damaged(
+                    path,
+                    reader.NextOffset,
+                    "no valid record follows, but there is a later segment"
+                );
+            var tail = SegmentTail.Inspect(reader);
+            if (tail.Damage is not null && !(_options.MayGrow && HasGrown(file, name, reader)))
+                return WalErrors.Damaged(path, tail.DamageOffset, tail.Damage);
+            _tail = tail;
+            return null;
+        }
+        catch (StorageException failed) when (failed.Failure == StorageFailure.Io && _options.SkipsOldDamage)
+        {
+            return reader.TryStopReadingAhead() ? ReadChain(file, reader, name, isLast) : failed;
+        }
+    }
+
+    // True if the reader has moved to a valid record after the damage. Throws if the log must be refused.
+    private bool TrySkip(SegmentReader reader, StorageException damage, bool isLast)
+    {
+        if (_skips == _skipsMax)
+        {
+            _finalDamage = _options.EndsAtDamageAfter is null ? throw damage : damage;
+            return false;
+        }
+
+        _skips++;
+        _replay.OnGap(damage);
+        if (reader.TrySkipDamage())
+            return true;
+        return isLast ? throw damage : false;
     }
 
     // True if a new read finds the chain of records continued. The reader has then seen a write in progress.

@@ -9,8 +9,10 @@ namespace KvStore.Wal;
 /// means damage or a defect, never a torn write, and the log is refused with file and offset.
 /// </summary>
 /// <remarks>
-/// It does not keep the entries' data: only the log's end shows which are needed, and the garbage collector would move
-/// the rest several times.
+/// <para>It does not keep the entries' data: only the log's end shows which are needed, and the garbage collector would
+/// move the rest several times.</para>
+/// <para>A gap of damaged records may have held a vote, or entries that replace earlier ones. So nothing before a gap
+/// counts, except the snapshot mark. Later records must tell the hard state, and where the log goes on (WAL-8).</para>
 /// </remarks>
 internal sealed class Replay(long loadedBytesMax)
 {
@@ -20,7 +22,11 @@ internal sealed class Replay(long loadedBytesMax)
 
     // The first entry in the files. Below _first if entries were dropped from memory.
     private LogIndex _firstOnDisk = new(1);
-    private bool _inFirstSegment = true;
+
+    // False at the beginning and after a gap, until a record tells the index of the next entry.
+    private bool _knowsIndex;
+    private bool _knowsHardState = true;
+    private bool _isInGap;
     private (LogIndex Index, Term Term) _unloaded;
     private long _loadedBytes;
     private SegmentName _segment;
@@ -35,6 +41,9 @@ internal sealed class Replay(long loadedBytesMax)
 
     public bool IsSealed { get; private set; }
 
+    /// <summary>The damage that has caused the last gap, or null.</summary>
+    public StorageException? Gap { get; private set; }
+
     public EntryLocations Locations { get; } = new();
 
     /// <summary>The terms of the whole log, after <see cref="Finish"/>.</summary>
@@ -42,7 +51,7 @@ internal sealed class Replay(long loadedBytesMax)
 
     private LogIndex Last => new(_first.Value + (ulong)_entries.Count - 1);
 
-    /// <summary>Reads the next segment's valid records, up to its seal.</summary>
+    /// <summary>Reads a chain of valid records, at most up to the segment's seal.</summary>
     public void Read(SegmentReader reader, SegmentName name, string path)
     {
         _segment = name;
@@ -51,22 +60,42 @@ internal sealed class Replay(long loadedBytesMax)
         while (!IsSealed && reader.MoveNext())
         {
             _offset = reader.CurrentOffset;
+            if (_isInGap)
+                Locations.Floor = new LogPlace(name.Sequence, _offset);
+            _isInGap = false;
             if (_offset == 0)
                 OnHead(reader.Payload, name);
             else
                 OnRecord(reader.Payload);
         }
+    }
 
-        if (reader.NextOffset == 0)
-            throw Damaged("the head of the segment cannot be read");
-        _inFirstSegment = false;
+    /// <summary>Call this if damaged records lie before those that are read next.</summary>
+    public void OnGap(StorageException damage)
+    {
+        Gap = damage;
+        _isInGap = true;
+        _knowsIndex = false;
+        _knowsHardState = false;
+        _unloaded = default;
+        _readTerms.CutFrom(LogIndex.Zero);
+        Remove(0, _entries.Count);
     }
 
     /// <summary>
     /// Returns the contents of the log, loading its entries from disk. Call it after the last segment is read.
+    /// <paramref name="damage"/> is the last damage, if any was skipped, or if the log ends at it.
     /// </summary>
-    public WalRecovery Finish(LogDirectory directory, List<SegmentExtent> segments, long repairedBytes)
+    public WalRecovery Finish(
+        LogDirectory directory,
+        List<SegmentExtent> segments,
+        long repairedBytes,
+        StorageException? damage
+    )
     {
+        var writtenMark = Snapshot.Index;
+        if (damage is not null && !TryBeginAfterDamage())
+            throw damage;
         Check.That(Identity is not null, "a log has a head");
         var start =
             _unloaded.Index > Snapshot.Index
@@ -81,7 +110,7 @@ internal sealed class Replay(long loadedBytesMax)
         var last = LogIndex.Max(Last, Snapshot.Index);
         if (HardState.Commit > last)
             throw Damaged($"the log ends at {last}, but its entries up to {HardState.Commit} were committed");
-        JoinTerms(segments[0].Name.FirstIndex);
+        JoinTerms(Gap is null ? segments[0].Name.FirstIndex : _firstOnDisk);
         MustRise(Terms.UpTo(last));
         return new WalRecovery
         {
@@ -89,11 +118,27 @@ internal sealed class Replay(long loadedBytesMax)
             HardState = Completed(),
             Start = start,
             Mark = Snapshot.Index,
+            WrittenMark = writtenMark,
+            SkippedDamage = Gap,
             EarlierTerms = Terms.UpTo(start.Index),
             Entries = Load(new EntryReader(directory, Identity, segments, Locations, Terms)),
             WasEmpty = false,
             RepairedBytes = repairedBytes,
         };
+    }
+
+    // If the lost entries reach beyond the snapshot mark, moves the mark to the first entry that was read. That entry
+    // must be committed, so that every store which contains it also contains the lost ones.
+    private bool TryBeginAfterDamage()
+    {
+        if (Identity is null || !_knowsIndex || !_knowsHardState)
+            return false;
+        if (_firstOnDisk <= Snapshot.Index.Next)
+            return true;
+        if (_firstOnDisk > Last || _firstOnDisk > HardState.Commit)
+            return false;
+        Snapshot = new LogMark(_firstOnDisk, _readTerms.At(_firstOnDisk), []);
+        return true;
     }
 
     private static string MissingBefore(LogDirectory directory, SegmentName oldest) =>
@@ -164,13 +209,21 @@ internal sealed class Replay(long loadedBytesMax)
         if (Number(payload, 2) != name.Sequence || first != name.FirstIndex || first == LogIndex.Zero)
             throw Damaged("the head and the name of the segment differ");
         MustBeSensible(first);
-        if (_inFirstSegment)
-            _first = _firstOnDisk = first;
-        else if (identity != Identity)
+        if (Identity is not null && identity != Identity)
             throw Damaged($"the segment belongs to {identity}, the previous segment to {Identity}");
+        if (!_knowsIndex)
+            BeginAt(first);
         else if (first != Last.Next)
             throw Damaged($"the segment starts at entry {first}, but the previous segment ends at entry {Last}");
         Identity = identity;
+    }
+
+    private void BeginAt(LogIndex first)
+    {
+        Remove(0, _entries.Count);
+        _first = first;
+        _firstOnDisk = first;
+        _knowsIndex = true;
     }
 
     public static WalIdentity? IdentityOf(ReadOnlySpan<byte> payload) =>
@@ -211,6 +264,7 @@ internal sealed class Replay(long loadedBytesMax)
         if (state.Term < HardState.Term)
             throw Damaged($"the term decreases from {HardState.Term} to {state.Term}");
         HardState = state;
+        _knowsHardState = true;
         if (_loadedBytes > loadedBytesMax)
             Unload();
     }
@@ -235,14 +289,10 @@ internal sealed class Replay(long loadedBytesMax)
         var term = entry.Term;
         var index = entry.Index;
         MustBeSensible(index);
-        if (index <= Snapshot.Index || index <= _unloaded.Index || index > Last.Next)
+        if (index <= Snapshot.Index || index <= _unloaded.Index || (_knowsIndex && index > Last.Next))
             throw Damaged($"entry {index} does not follow a log from {Snapshot.Index.Next} to {Last}");
-        if (index < _first)
-        {
-            Remove(0, _entries.Count);
-            _first = _firstOnDisk = index;
-        }
-
+        if (!_knowsIndex || index < _first)
+            BeginAt(index);
         Remove((int)(index - _first), _entries.Count - (int)(index - _first));
         if (_entries.Count > 0 && term < _entries[^1].Term)
             throw Damaged($"entry {index} has term {term}, but the previous entry has term {_entries[^1].Term}");
@@ -286,14 +336,13 @@ internal sealed class Replay(long loadedBytesMax)
         MustBeSensible(snapshot.Index);
         if (snapshot.Index < Snapshot.Index)
             throw Damaged($"the start of the log moves back from {Snapshot.Index} to {snapshot.Index}");
-        if (!emptiesLog && snapshot.Index > Last)
+        if (!emptiesLog && _knowsIndex && snapshot.Index > Last)
             throw Damaged($"the log should start after {snapshot.Index}, but it ends at {Last}");
         Snapshot = snapshot;
         if (emptiesLog)
         {
-            Remove(0, _entries.Count);
             _unloaded = default;
-            _first = _firstOnDisk = snapshot.Index.Next;
+            BeginAt(snapshot.Index.Next);
         }
         else
         {

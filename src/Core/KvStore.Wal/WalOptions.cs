@@ -46,6 +46,18 @@ public sealed record WalOptions
     public bool AcceptsLostEnd { get; init; }
 
     /// <summary>
+    /// If true, damage is skipped where later records show that only committed entries are lost (WAL-8). The caller
+    /// must then check that its store has the entries before <see cref="WriteAheadLog.FirstIndex"/>.
+    /// </summary>
+    public bool SkipsOldDamage { get; init; }
+
+    /// <summary>
+    /// The last entry in the caller's store. If it is set, the log ends at the first damage that costs a later entry.
+    /// Only for a recovery that does not write to the real files.
+    /// </summary>
+    public LogIndex? EndsAtDamageAfter { get; init; }
+
+    /// <summary>
     /// True if another process may append while the log is read. Such a log must never be opened for writing.
     /// </summary>
     public bool MayGrow { get; init; }

@@ -1,3 +1,4 @@
+using KvStore.Platform;
 using KvStore.Primitives;
 
 namespace KvStore.Wal;
@@ -41,6 +42,18 @@ public sealed record WalRecovery
     /// Says how the log has lost its end, or is null. Set only with <see cref="WalOptions.AcceptsLostEnd"/>.
     /// </summary>
     public string? LostEnd { get; init; }
+
+    /// <summary>True if <see cref="LostEnd"/> is damage (<see cref="WalOptions.EndsAtDamageAfter"/>).</summary>
+    public bool EndsAtDamage { get; init; }
+
+    /// <summary>The last damage that was skipped (<see cref="WalOptions.SkipsOldDamage"/>), or null.</summary>
+    public StorageException? SkippedDamage { get; init; }
+
+    /// <summary>
+    /// The index of the last snapshot mark in the files. It is below <see cref="Mark"/> if damage has cost later
+    /// entries.
+    /// </summary>
+    public LogIndex WrittenMark { get; init; }
 }
 
 /// <summary>

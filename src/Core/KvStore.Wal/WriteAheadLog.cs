@@ -1,3 +1,4 @@
+using System.Threading;
 using KvStore.Platform;
 using KvStore.Primitives;
 
@@ -13,10 +14,12 @@ namespace KvStore.Wal;
 /// <see cref="Sync"/>, after any crash. WAL-2: after a failed call, nothing more is written; the process stops and
 /// reads the log again at its next start. WAL-3: a segment is sealed and synced before the next one starts, so only the
 /// last segment can have a torn end. WAL-4: every segment starts with the hard state and the mark, so that older
-/// segments can be removed. WAL-5: a damaged record that was synced is refused: by the start, or by the read that meets
-/// it. WAL-6: an unsealed segment is never shortened, and <see cref="NewestMarker"/> names the newest segment. So a
-/// newest segment that is cut or missing is refused, too (DAMAGE-1). WAL-7: nothing on disk changes before
-/// <see cref="BeginWriting"/> (DAMAGE-2).</para>
+/// segments can be removed. WAL-5: a damaged record that was synced is never used: the start or the read that meets it
+/// fails, except as in WAL-8. WAL-6: an unsealed segment is never shortened, and <see cref="NewestMarker"/> names the
+/// newest segment. So a newest segment that is cut or missing is refused, too (DAMAGE-1). WAL-7: nothing on disk
+/// changes before <see cref="BeginWriting"/> (DAMAGE-2). WAL-8: a start may skip damage if later records tell the hard
+/// state and the last entry, and all lost entries are committed. The log then begins after them
+/// (<see cref="Replay"/>).</para>
 /// <para>One thread (the Log lane). <see cref="RecordFrame"/> shows the format; <see cref="SegmentTail"/> explains how
 /// a torn end is handled.</para>
 /// </remarks>
@@ -45,6 +48,9 @@ public sealed class WriteAheadLog : IDisposable
     private LogMark _mark;
     private long _headEnd;
     private long _syncedEnd;
+
+    /// <summary>See <see cref="SyncedEnd"/>.</summary>
+    private ulong _sharedEnd;
 
     /// <summary>The segment's space is written up to this offset, at least with zeros.</summary>
     private long _zeroedEnd;
@@ -101,6 +107,9 @@ public sealed class WriteAheadLog : IDisposable
 
     /// <summary>The size of all segments in bytes, including preallocated space.</summary>
     public long BytesOnDisk { get; private set; }
+
+    /// <summary>The place after the last synced record. Any thread.</summary>
+    internal LogPlace SyncedEnd => LogPlace.Unpack(Volatile.Read(ref _sharedEnd));
 
     /// <summary>True if the directory contains a log, even a damaged one.</summary>
     public static bool Exists(IFileSystem fileSystem, string directory) =>
@@ -170,8 +179,11 @@ public sealed class WriteAheadLog : IDisposable
             // Read the marker before the list of segments, because a running member changes them in the other order.
             var marked = files.Marker.Read();
             var names = files.List();
-            var opening = names.Count > 0 ? new LogOpening(files, options) : null;
-            recovered = opening?.Read(names, marked) ?? OfNewLog(directory, options);
+            LogOpening? opening = null;
+            if (names.Count > 0)
+                (opening, recovered) = LogOpening.Read(files, options, names, marked);
+            else
+                recovered = OfNewLog(directory, options);
             return new WriteAheadLog(files, options, trace, held, recovered, opening);
         }
         catch
@@ -222,7 +234,7 @@ public sealed class WriteAheadLog : IDisposable
         _file = opening.Repair();
         var sequence = _segments[^1].Name.Sequence;
         _buffer.StartAt(sequence, opening.EndOffset, opening.LastChecksum);
-        _syncedEnd = opening.EndOffset;
+        OnSynced();
         CountBytes();
         if (_tornBytes > 0)
             _trace.Emit(new TraceEvent(TraceKind.WalTailRepaired, (ulong)_tornBytes));
@@ -363,8 +375,19 @@ public sealed class WriteAheadLog : IDisposable
         ZeroAhead(bytes);
         _file!.Sync();
         _failed = false;
-        _syncedEnd = _buffer.EndOffset;
+        OnSynced();
         _trace.Emit(new TraceEvent(TraceKind.WalSynced, 0, (ulong)bytes));
+    }
+
+    /// <summary>
+    /// Goes on in a new segment, so that all present ones can be removed once the store has flushed
+    /// <see cref="LastIndex"/>.
+    /// </summary>
+    public void EndSegment()
+    {
+        MustBeUsable();
+        SealSegment();
+        BeginSegment(_buffer.Sequence + 1);
     }
 
     /// <summary>
@@ -426,8 +449,7 @@ public sealed class WriteAheadLog : IDisposable
         var limit = _options.SegmentBytes - RecordBuffer.SealSize;
         if (_buffer.EndOffset + recordBytes > limit && _buffer.EndOffset > _headEnd)
         {
-            SealSegment();
-            BeginSegment(_buffer.Sequence + 1);
+            EndSegment();
         }
         else if (_buffer.Bytes.Length + recordBytes > _options.BufferBytesMax && _buffer.Bytes.Length > 0)
         {
@@ -466,7 +488,7 @@ public sealed class WriteAheadLog : IDisposable
         _failed = false;
         _buffer.Written();
         _headEnd = _buffer.EndOffset;
-        _syncedEnd = _headEnd;
+        OnSynced();
         _zeroedEnd = 0;
         CountBytes();
         _trace.Emit(new TraceEvent(TraceKind.WalSegmentOpened, name.FirstIndex.Value));
@@ -491,6 +513,12 @@ public sealed class WriteAheadLog : IDisposable
         _zeroedEnd = Math.Min(_buffer.EndOffset + _zeros.Length, _segments[^1].Bytes);
         if (_zeroedEnd > _buffer.EndOffset)
             _file!.WriteAt(_buffer.EndOffset, _zeros.AsSpan(0, (int)(_zeroedEnd - _buffer.EndOffset)));
+    }
+
+    private void OnSynced()
+    {
+        _syncedEnd = _buffer.EndOffset;
+        Volatile.Write(ref _sharedEnd, new LogPlace(_buffer.Sequence, _syncedEnd).Pack());
     }
 
     private void CountBytes()

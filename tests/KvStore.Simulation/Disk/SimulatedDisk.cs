@@ -34,6 +34,9 @@ public sealed class SimulatedDisk : IFileSystem
 
     public long PowerLosses { get; private set; }
 
+    /// <summary>A place in a file, which fails each read that includes it.</summary>
+    public (string Path, long Offset)? BadSector { get; set; }
+
     public long UsedBytes => Sum(_root);
 
     public DiskSpace SpaceOf(string directory) => new(CapacityBytes, Math.Max(CapacityBytes - UsedBytes, 0));

@@ -45,6 +45,8 @@ internal sealed class SimulatedFile : IFile
     {
         MustBeOpen();
         _disk.Call(DiskCall.Read, _path, static () => { });
+        if (_disk.BadSector is var (path, bad) && path == _path && bad >= offset && bad < offset + destination.Length)
+            throw new StorageException(StorageFailure.Io, $"Read {_path}: simulated bad sector");
         if (offset >= _inode.Length)
             return 0;
         var count = (int)Math.Min(destination.Length, _inode.Length - offset);

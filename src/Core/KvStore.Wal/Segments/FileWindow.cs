@@ -11,6 +11,9 @@ internal sealed class FileWindow
 {
     public const int ChunkBytes = 1 << 20;
 
+    /// <summary>The unit in which the system reads a file, and in which such a read fails.</summary>
+    public const int PageBytes = 4096;
+
     private readonly IFile _file;
     private byte[] _buffer;
     private long _start;
@@ -25,6 +28,11 @@ internal sealed class FileWindow
 
     public long Length { get; }
 
+    /// <summary>
+    /// If false, only the pages with the requested bytes are read, so a bad sector fails no read of its neighbours.
+    /// </summary>
+    public bool ReadsAhead { get; set; } = true;
+
     /// <summary>The file's bytes at an offset. Valid until the next call.</summary>
     public ReadOnlySpan<byte> At(long offset, int count)
     {
@@ -34,6 +42,9 @@ internal sealed class FileWindow
         return _buffer.AsSpan((int)(offset - _start), count);
     }
 
+    /// <summary>The offset of the first page that begins after this offset.</summary>
+    public static long NextPage(long offset) => ((offset / PageBytes) + 1) * PageBytes;
+
     private void Load(long offset, int count)
     {
         if (count > _buffer.Length)
@@ -41,6 +52,8 @@ internal sealed class FileWindow
         _start = offset;
         _count = 0;
         var wanted = (int)Math.Min(_buffer.Length, Length - offset);
+        if (!ReadsAhead)
+            wanted = (int)Math.Min(wanted, NextPage(offset + count - 1) - offset);
         while (_count < wanted)
         {
             var read = _file.ReadAt(offset + _count, _buffer.AsSpan(_count, wanted - _count));

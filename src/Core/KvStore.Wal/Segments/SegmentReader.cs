@@ -64,6 +64,46 @@ internal sealed class SegmentReader
         return true;
     }
 
+    /// <summary>
+    /// Lets further reads leave out the pages that they do not need, because one of those may be unreadable. False if
+    /// they do so already.
+    /// </summary>
+    public bool TryStopReadingAhead()
+    {
+        var didReadAhead = _window.ReadsAhead;
+        _window.ReadsAhead = false;
+        return didReadAhead;
+    }
+
+    /// <summary>
+    /// Skips the damage at <see cref="NextOffset"/>, so that a new chain begins with the next valid record. False if
+    /// the segment has none.
+    /// </summary>
+    public bool TrySkipDamage()
+    {
+        var offset = NextOffset + RecordFrame.Alignment;
+        while (offset < FileLength)
+        {
+            try
+            {
+                if (IsRecordAt(offset))
+                    break;
+                offset += RecordFrame.Alignment;
+            }
+            catch (StorageException failed) when (failed.Failure == StorageFailure.Io)
+            {
+                if (!TryStopReadingAhead())
+                    offset = FileWindow.NextPage(offset);
+            }
+        }
+
+        if (offset >= FileLength)
+            return false;
+        NextOffset = offset;
+        _atFirst = true;
+        return true;
+    }
+
     /// <summary>True if the bytes at an offset are a valid record for that position, whatever precedes it.</summary>
     public bool IsRecordAt(long offset) => TryReadAt(offset, out _);
 

@@ -70,6 +70,12 @@ internal sealed class OsFile : IFile
         }
     }
 
+    public void Evict(long offset, long bytes)
+    {
+        if (OperatingSystem.IsLinux())
+            _ = Libc.FileAdvise(_handle, offset, bytes, Libc.AdviseDontNeed);
+    }
+
     public void Truncate(long length)
     {
         try
