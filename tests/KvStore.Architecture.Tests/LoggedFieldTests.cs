@@ -19,7 +19,7 @@ public sealed class LoggedFieldTests
     private const int ReleasedFieldCount = 181;
 
     /// <summary>Members that know only the released fields announce this bit and all lower ones.</summary>
-    private const PeerFeatures LastFeatureWithoutNewFields = PeerFeatures.DamageReports;
+    private const PeerFeatures LastFeatureWithoutNewFields = PeerFeatures.ComparedDonors;
 
     [Fact]
     public void EveryLoggedField_IsReleasedOrHasAGate()

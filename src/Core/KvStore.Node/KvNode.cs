@@ -95,7 +95,7 @@ public sealed class KvNode : IKvNode, IRepairTarget, IDisposable
         _damage.Attach(_catalog, platform.Trace);
         var firstSnapshotId = prng.NextUInt64() >> 1;
         var room = new SnapshotRoom(options, self, platform.Files, Vitals);
-        var repairs = new RepairIntake(options, new RepairRoom(options, platform.Files, _catalog), _catalog);
+        var repairs = new RepairIntake(options, new RepairRoom(options, platform.Files, _catalog), _catalog, _damage);
         var jobs = new BackgroundJobs(
             new SnapshotSender(
                 options,
@@ -110,7 +110,8 @@ public sealed class KvNode : IKvNode, IRepairTarget, IDisposable
             new SnapshotReceiver(options, room, repairs, _catalog, sender, backgroundTo.Consensus, platform.Trace),
             new KvHashQueue(options, platform.Replies),
             new StoreCopies(options, _catalog, platform.Replies),
-            new StoreScrub(options, platform.Files, _damage, platform.Trace),
+            new StoreScrub(options, platform, repairs),
+            new LogScrub(options, platform, _log, backgroundTo.Log),
             repairs
         );
         _backgroundLane = new BackgroundLane(platform, options, _catalog, restored.Store, backgroundTo, jobs)
@@ -147,7 +148,7 @@ public sealed class KvNode : IKvNode, IRepairTarget, IDisposable
             "apply",
             options.ApplyInboxMax,
             options.ApplyBatchMax,
-            applyLane,
+            new StoreWriter<ApplyMessage>(applyLane, _damage),
             LaneRunPolicy.Callers
         );
         _watch = platform.Lanes.Create(
@@ -161,7 +162,7 @@ public sealed class KvNode : IKvNode, IRepairTarget, IDisposable
             "background",
             options.BackgroundInboxMax,
             options.BackgroundInboxMax,
-            _backgroundLane,
+            new StoreWriter<BackgroundMessage>(_backgroundLane, _damage),
             LaneRunPolicy.OwnThread
         );
 
@@ -174,9 +175,12 @@ public sealed class KvNode : IKvNode, IRepairTarget, IDisposable
         applyTo.Watch.Attach(_watch);
         backgroundTo.Consensus.Attach(_consensus);
         backgroundTo.Apply.Attach(_apply);
+        backgroundTo.Log.Attach(_logLane);
         applyLane.Attach(_apply);
         _watchLane.Attach(_watch);
         _backgroundLane.Attach(_background);
+        if (restored.SkippedDamage is { } skipped && !StartedFenced)
+            backgroundTo.Log.Post(new LogMessage.Damaged(skipped));
         consensusLane.Begin();
     }
 
@@ -285,10 +289,10 @@ public sealed class KvNode : IKvNode, IRepairTarget, IDisposable
     /// <summary>The directory of the member's store, which changes with each received snapshot. Any thread.</summary>
     public string StorePath => _catalog.Current;
 
-    public void Expect(StoreRepair repair)
+    public void Expect(StoreFetch fetch)
     {
-        if (!TryAsk(RequestId.None, new NodeRequest.ExpectStore(repair)))
-            repair.GiveUp(RepairIntake.Busy);
+        if (!TryAsk(RequestId.None, new NodeRequest.ExpectStore(fetch)))
+            fetch.Fail(RepairIntake.Busy);
     }
 
     public bool TryPost(in WatchMessage message) => _watchLane.TryPost(message);

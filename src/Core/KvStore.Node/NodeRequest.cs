@@ -104,7 +104,7 @@ public abstract record NodeRequest(NodeLane Lane)
     /// <summary>
     /// Hands the next snapshot from the repair's donor to the repair, instead of to raft. There is no answer.
     /// </summary>
-    public sealed record ExpectStore(StoreRepair Repair) : NodeRequest(NodeLane.Background);
+    public sealed record ExpectStore(StoreFetch Fetch) : NodeRequest(NodeLane.Background);
 
     public sealed record ReadIndexRequest() : NodeRequest(NodeLane.Consensus);
 

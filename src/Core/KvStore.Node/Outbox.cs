@@ -78,4 +78,6 @@ internal sealed class BackgroundOutboxes
     public Outbox<ConsensusMessage> Consensus { get; } = new();
 
     public Outbox<ApplyMessage> Apply { get; } = new();
+
+    public Outbox<LogMessage> Log { get; } = new();
 }

@@ -129,12 +129,13 @@ public sealed class StoreCatalog
         return catalog;
     }
 
-    /// <summary>Returns a path for a new store. The store is marked for removal until it is adopted.</summary>
+    /// <summary>
+    /// Returns a path for a new store, at which nothing lies. The store is marked for removal until it is adopted.
+    /// </summary>
     /// <exception cref="StorageException">The catalog could not be written.</exception>
     public string Begin()
     {
-        _number++;
-        var name = string.Create(CultureInfo.InvariantCulture, $"{StoreName}{_number}");
+        var name = NextFreeName();
         _discard.Add(name);
         try
         {
@@ -253,6 +254,22 @@ public sealed class StoreCatalog
         catch (StorageException)
         {
             // The file still lists the removed store, which does no harm.
+        }
+    }
+
+    /// <summary>
+    /// Passes over the folders that the catalog does not list, such as those that a copy of a running member's
+    /// directory has kept. A new store must not mix with their records (DAMAGE-6), and they may be somebody's data.
+    /// </summary>
+    private string NextFreeName()
+    {
+        while (true)
+        {
+            _number++;
+            var name = string.Create(CultureInfo.InvariantCulture, $"{StoreName}{_number}");
+            if (!_files.Exists(Path(name)))
+                return name;
+            Trace?.Emit(new TraceEvent(TraceKind.StoreUnlisted, Detail: Path(name)));
         }
     }
 

@@ -100,6 +100,9 @@ public enum PeerFeatures
     /// <summary>The leader may tell a lagging member that its own store is damaged.</summary>
     DamageReports = 512,
 
+    /// <summary>A member gives its store for a repair only if its data was seen to agree with the others'.</summary>
+    ComparedDonors = 1024,
+
     All =
         Health
         | ProposalsInTerm
@@ -110,7 +113,8 @@ public enum PeerFeatures
         | ComparedTables
         | ReadReplicas
         | Digests
-        | DamageReports,
+        | DamageReports
+        | ComparedDonors,
 }
 
 /// <summary>

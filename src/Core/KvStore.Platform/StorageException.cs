@@ -23,8 +23,9 @@ public sealed class StorageException : Exception
     public bool MayBeDamage => Failure is StorageFailure.Corrupt or StorageFailure.Io or StorageFailure.NotFound;
 
     /// <summary>
-    /// True if a start failed because the member's store is damaged, while its log and its catalog of stores are sound.
-    /// Another member's store can then replace the damaged one. A store that is missing as a whole is not damaged.
+    /// True if a start or a lane has failed to read the member's store, while its log and its catalog of stores are
+    /// sound. If the failure lasts, another member's store can replace the damaged one. A store that is missing as a
+    /// whole is not damaged.
     /// </summary>
     public bool IsStoreDamage { get; init; }
 }

@@ -148,7 +148,9 @@ public enum TraceKind
     /// <summary>An unused store could not be removed. Detail has its path and the cause.</summary>
     StoreLeftBehind,
 
-    /// <summary>The member's store cannot be read. Detail has the file and the cause.</summary>
+    /// <summary>
+    /// The member's store cannot be read, also at a second attempt. Detail has the file and the cause.
+    /// </summary>
     StoreDamaged,
 
     /// <summary>A copy of the member's store cannot be read. Detail has the file and the cause.</summary>
@@ -161,4 +163,15 @@ public enum TraceKind
 
     /// <summary>The damaged store that a repair had kept is removed, for lack of room. Detail has its path.</summary>
     DamagedStoreRemoved,
+
+    /// <summary>
+    /// A read of the member's store has failed, and the scrub will look for damage. Detail has the cause.
+    /// </summary>
+    StoreReadFailed,
+
+    /// <summary>A folder has the name of a store, but the catalog does not list it. Detail has its path.</summary>
+    StoreUnlisted,
+
+    /// <summary>A record of the log is damaged, and goes after the store's next flush. Detail has its place.</summary>
+    WalDamaged,
 }

@@ -8,7 +8,9 @@ namespace KvStore.RocksDb;
 /// That also checks the manifest, the indexes, and the values that are deleted but still stored. One thread at a time.
 /// </summary>
 /// <remarks>A position is the number of a column family (1 byte), and then a key.</remarks>
-internal sealed class DiskScrub(DatabaseHandle live, string directory)
+/// <param name="live">The database that changes the files, or null if they are only read.</param>
+/// <param name="directory">The store's directory.</param>
+internal sealed class DiskScrub(DatabaseHandle? live, string directory)
 {
     /// <summary>Other requests to the disk wait behind one read at most, which takes 2 ms at 125 MB/s.</summary>
     private const int ReadBytes = 256 << 10;
@@ -26,7 +28,7 @@ internal sealed class DiskScrub(DatabaseHandle live, string directory)
     public byte[]? Read(FamilySizes sizes, ReadOnlySpan<byte> position, long bytesMax)
     {
         // A merge must not delete a file that the second database has just found in the manifest.
-        live.PauseDeletions();
+        live?.PauseDeletions();
         try
         {
             return ReadFiles(sizes, position, bytesMax);
@@ -39,7 +41,7 @@ internal sealed class DiskScrub(DatabaseHandle live, string directory)
         }
         finally
         {
-            live.ResumeDeletions();
+            live?.ResumeDeletions();
         }
     }
 

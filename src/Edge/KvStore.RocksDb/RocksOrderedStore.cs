@@ -62,14 +62,20 @@ public sealed class RocksOrderedStore : IOrderedStore
     private bool _isMerging;
     private bool _isClosed;
 
-    private RocksOrderedStore(DatabaseHandle database, FamilySizes sizes, string directory, RocksStoreOptions options)
+    private RocksOrderedStore(
+        DatabaseHandle database,
+        FamilySizes sizes,
+        string directory,
+        RocksStoreOptions options,
+        bool isReadOnly
+    )
     {
         _database = database;
         _sizes = sizes;
         _directory = directory;
         _options = options;
         _batches = new BatchReads(database, options);
-        _scrub = new DiskScrub(database, directory);
+        _scrub = new DiskScrub(isReadOnly ? null : database, directory);
         _sorted = new SortedTables(database, directory, options);
         if (Layout == StoreLayout.Unified)
             return;
@@ -492,7 +498,13 @@ public sealed class RocksOrderedStore : IOrderedStore
         var waiting = WaitingTables.For(tables.WriteBufferBytes, options.WaitingTablesMax, largeTables: 0);
         var sizes = new FamilySizes(layout, tables, waiting, options.WriteBufferBytes);
         using var native = new OpenOptions(options, sizes, fileCount);
-        return new RocksOrderedStore(DatabaseHandle.Open(native, directory, isReadOnly), sizes, directory, options);
+        return new RocksOrderedStore(
+            DatabaseHandle.Open(native, directory, isReadOnly),
+            sizes,
+            directory,
+            options,
+            isReadOnly
+        );
     }
 
     // True if the library lacks the requested compression. RocksDB checks that before it changes any file

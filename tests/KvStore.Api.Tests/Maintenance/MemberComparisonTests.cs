@@ -3,6 +3,7 @@ using System.Text.RegularExpressions;
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Testing;
+using KvStore.Node;
 using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol.Auth;
@@ -386,16 +387,16 @@ public sealed class MemberComparisonTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData(0, true)]
-    [InlineData(2, false)]
-    public async Task Digest_LacksAMajority_OnlyAtTheMemberThatDiffers(int differing, bool leaderLacksMajority)
+    [InlineData(0, Agreement.Differs)]
+    [InlineData(2, Agreement.Agrees)]
+    public async Task Digest_IsRecordedForEachVoter(int differing, Agreement withSecond)
     {
         Each(static (member, _) => RestartDigest(member));
         Each((member, i) => AddUsers(member, (i == differing ? "eve" : "bob", "same")));
 
         await CompareDigestsAsync();
 
-        Leader.Services.Digests.LacksMajority.Should().Be(leaderLacksMajority);
+        _ids.Skip(1).Select(Leader.Services.Digests.Agreements.With).Should().Equal(withSecond, Agreement.Differs);
     }
 
     [Fact]

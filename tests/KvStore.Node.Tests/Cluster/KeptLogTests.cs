@@ -240,8 +240,12 @@ public sealed class KeptLogTests
         if (isDamaged)
             leader.Disk.FlipBit("data/member/wal/" + leader.Disk.List("data/member/wal")[5], 1000, 0);
         var options = new NodeOptions { DataDirectory = "data" };
-        var repair = new StoreRepair(new MemberId(9), RepairCause.Damage, history: 0);
-        repair.OnReceived(StoreCatalog.Open(leader.Disk, leader.Stores, options.StoreDirectory).Begin());
+        var catalog = StoreCatalog.Open(leader.Disk, leader.Stores, options.StoreDirectory);
+        var repair = new StoreFetch(new MemberId(9), RepairCause.Damage, history: 0);
+        repair.TryExpect(catalog.Current, copyTime: TimeSpan.Zero);
+        repair.TryBeginReceiving();
+        repair.TryFinishReceiving(catalog.Begin());
+        repair.Confirm();
 
         repair.TryInstall(leader.Disk, leader.Stores, options, out _).Should().Be(!isDamaged);
     }

@@ -59,23 +59,35 @@ internal sealed class DamageScene
             Cluster.AwaitOk(leader, leader.Put($"{prefix}{i}", "value"));
     }
 
-    public StoreRepair Ask(ulong history = 0)
+    /// <summary>
+    /// Damages a value of the patient, and waits until a read has met it and the scrub has confirmed that.
+    /// </summary>
+    public void DamagePatient()
     {
-        var repair = new StoreRepair(Donor.Id, RepairCause.Damage, history);
-        Patient.Node!.Expect(repair);
-        Donor.Call((node, id) => node.TryAsk(id, new NodeRequest.SendStore(Patient.Id, node.Status.Term)));
-        return repair;
+        DamageValue(Patient, key: 7);
+        Patient.KnownDamage.AskForPass();
+        Cluster.Until(() => Patient.KnownDamage.IsConfirmed, "confirmed damage");
     }
 
-    public StoreRepair Fetch(ulong history = 0)
+    /// <summary>Lets the damaged patient expect the donor's store, which the donor sends without any check.</summary>
+    public StoreFetch Ask(ulong history = 0)
     {
-        var repair = Ask(history);
-        Cluster.Until(() => !repair.IsUnderWay, "the end of the transfer");
-        return repair;
+        DamagePatient();
+        var fetch = new StoreFetch(Donor.Id, RepairCause.Damage, history);
+        Patient.Node!.Expect(fetch);
+        Donor.Call((node, id) => node.TryAsk(id, new NodeRequest.SendStore(Patient.Id, node.Status.Term)));
+        return fetch;
+    }
+
+    public StoreFetch Fetch(ulong history = 0)
+    {
+        var fetch = Ask(history);
+        Cluster.Until(() => fetch.Stage is FetchStage.Confirmed or FetchStage.Failed, "the end of the fetch");
+        return fetch;
     }
 
     /// <summary>Restarts the patient with the received store, and returns the path of the old one.</summary>
-    public string Install(StoreRepair repair)
+    public string Install(StoreFetch repair)
     {
         repair.Problem.Should().BeEmpty();
         Patient.Kill();

@@ -80,21 +80,42 @@ public sealed class StoreScrubTests
         Count(scene.Patient, TraceKind.StoreDamaged).Should().Be(0);
     }
 
+    [Fact]
+    public void Scrub_OfASectorThatFailsSlowly_LeavesTheLaneMostOfItsTime()
+    {
+        var scene = Scrubbed(_interval);
+        var slowRead = TimeSpan.FromSeconds(11);
+        var reads = 0;
+        scene.OnScanStep = member =>
+        {
+            reads++;
+            member.Process.Spend(slowRead);
+            throw new StorageException(StorageFailure.Io, "input/output error");
+        };
+        scene.Cluster.Until(() => scene.Patient.KnownDamage.IsConfirmed, "confirmed damage");
+
+        scene.Cluster.Run(4 * slowRead);
+
+        reads.Should().Be(2);
+    }
+
     [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public void ErrorOfTheDisk_NeedsARepair_OnlyIfTheScrubFailsToo(bool lasts)
+    [InlineData(StorageFailure.Io, false)]
+    [InlineData(StorageFailure.Io, true)]
+    [InlineData(StorageFailure.Corrupt, false)]
+    [InlineData(StorageFailure.Corrupt, true)]
+    public void FailedRead_IsDamage_OnlyIfTheScrubFailsToo(StorageFailure failure, bool lasts)
     {
         var scene = Scrubbed(interval: null);
         var member = scene.Patient;
-        var error = new StorageException(StorageFailure.Io, "input/output error");
+        var error = new StorageException(failure, "the read has failed");
         scene.OnScanStep = lasts ? _ => throw error : null;
 
         member.StoreOptions.ReadFailed!(member.Node!.StorePath, error);
-        member.KnownDamage.NeedsRepair.Should().BeFalse();
+        member.KnownDamage.IsConfirmed.Should().BeFalse();
         scene.Cluster.Run(_interval);
 
-        member.KnownDamage.NeedsRepair.Should().Be(lasts);
+        member.KnownDamage.IsConfirmed.Should().Be(lasts);
         (member.Node.Damage is not null).Should().Be(lasts);
     }
 

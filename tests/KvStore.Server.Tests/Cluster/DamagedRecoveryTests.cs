@@ -103,6 +103,46 @@ public sealed class DamagedRecoveryTests : IDisposable
     }
 
     [Fact]
+    public async Task DamagedLog_WhoseEntryTheStoreHas_StopsNoStart()
+    {
+        await StartAsync();
+        var old = await PutAsync("old");
+        await PutAsync("later");
+        await PutAsync("last");
+        await _member.TerminateAsync();
+        Flip(Directory.GetFiles(Data + "/member/wal", "*.wal").Single(), old.Span[100..124]);
+
+        using var check = ChildProcess.Start(Checkout.Server, ["check", "--data-dir", Data]);
+        var checking = await check.FinishAsync("", Timeouts.Usual);
+
+        checking.ExitCode.Should().Be(0);
+        (checking.Output + checking.Errors).Should().Contain("the log is damaged");
+        await MustServeTheExpectedKeysAsync();
+    }
+
+    [Fact]
+    public async Task DamagedLog_WhoseEntryTheStoreLacks_IsRecoveredUpToThere_OnlyByForce()
+    {
+        await StartAsync();
+        await PutAsync("kept");
+        var lost = await PutAsync("lost");
+        await PutAsync("later");
+        await _member.KillAsync();
+        Flip(Directory.GetFiles(Data + "/member/wal", "*.wal").Single(), lost.Span[100..124]);
+        _expected.Remove("lost");
+        _expected.Remove("later");
+
+        var export = await Kvctl.Plain.RunAsync("export", "--data-dir", Data);
+        var refused = await RecoverAsync();
+        var forced = await RecoverAsync("--force");
+
+        export.Output.Should().Contain("\"kept\"");
+        refused.Errors.Should().ContainAll("the log is damaged", "use --force");
+        (export.ExitCode, refused.ExitCode, forced.ExitCode).Should().Be((1, 1, 0));
+        await MustServeTheExpectedKeysAsync();
+    }
+
+    [Fact]
     public async Task DamagedCompactedValue_CostsNothing_NotEvenTheHistory()
     {
         await StartWithoutTheLogsBeginningAsync();

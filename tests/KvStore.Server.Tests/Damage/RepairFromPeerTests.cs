@@ -21,6 +21,28 @@ public sealed class RepairFromPeerTests
     private const string Repaired = "replaced the damaged store with that of a peer";
     private const string NoScrub = "--scrub-interval=0";
 
+    /// <summary>Fails the first read of a table after the file that ORDER names has appeared.</summary>
+    private const string FailsOneRead = """
+        #define _GNU_SOURCE
+        #include <errno.h>
+        #include <stdio.h>
+        #include <stdlib.h>
+        #include <string.h>
+        #include <sys/syscall.h>
+        #include <unistd.h>
+
+        ssize_t pread(int fd, void *to, size_t n, off_t at) {
+            char link[64], path[4096] = "";
+            snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+            int is_table = readlink(link, path, sizeof path - 1) > 0 && strstr(path, ".sst");
+            if (!is_table || unlink(getenv("ORDER")) != 0) return syscall(SYS_pread64, fd, to, n, at);
+            errno = EIO;
+            return -1;
+        }
+
+        ssize_t pread64(int fd, void *to, size_t n, off64_t at) { return pread(fd, to, n, at); }
+        """;
+
     [Fact]
     public async Task Scrub_FindsAFlippedBit_AndTheMemberGetsASoundStore_AndKeepsTheOldOne()
     {
@@ -97,6 +119,86 @@ public sealed class RepairFromPeerTests
     }
 
     [Fact]
+    public async Task OneFailedRead_OfAnEntry_RestartsTheMemberWithItsOwnStore()
+    {
+        using var folder = new TestFolder();
+        var order = folder.Combine("fail-once");
+        await File.WriteAllBytesAsync(folder.Combine("disk.so"), await HangingDisk.CompileAsync(FailsOneRead));
+        using var cluster = await StartAsync(members: 3, NoScrub);
+        await cluster.Members[0].TerminateAsync();
+        var variables = new Dictionary<string, string>
+        {
+            ["LD_PRELOAD"] = folder.Combine("disk.so"),
+            ["ORDER"] = order,
+        };
+        var member = cluster.Substitute(cluster.Members[0].In(variables));
+        await cluster.StartMembersAsync(member);
+        await member.UntilLoggedAsync("loaded the store into the page cache");
+
+        await File.WriteAllTextAsync(order, "");
+        await cluster.Ctl(cluster.Members[1]).RunAsync("put", "--ignore-value", $"key{DamagedKey}");
+
+        await member.UntilLoggedAsync("starting again, because the error may pass");
+        await member.UntilLoggedAsync("scrubbed the store, and found no damage");
+        await Until.TrueAsync(member.IsHealthyAsync, Timeouts.Longer);
+        member.Process.Errors.Should().NotContain("asking a peer");
+    }
+
+    [Fact]
+    public async Task Member_ThatWasSeenToDiffer_GivesNoStore_AlsoAfterARestart()
+    {
+        using var cluster = await ProcessCluster.MakeAsync(new() { Members = 3 });
+        var (damaged, odd, sound) = (cluster.Members[0], cluster.Members[1], cluster.Members[2]);
+        using var backups = new TestFolder();
+        await SaveBackupAsync(backups, "right");
+        await SaveBackupAsync(backups, "wrong");
+        foreach (var member in cluster.Members)
+            await RestoreAsync(cluster, member, backups.Combine(member == odd ? "wrong.db" : "right.db"));
+        await cluster.StartMembersAsync(damaged, odd, sound);
+        await damaged.UntilLoggedAsync("this member and a peer have different data");
+        await odd.UntilLoggedAsync("this member and a peer have different data");
+        foreach (var member in cluster.Members)
+            await member.KillAsync();
+        await File.WriteAllTextAsync(
+            Path.Combine(Directory.GetDirectories(cluster.Folder(damaged.Name) + "/member/snap").Single(), "CURRENT"),
+            "nonsense"
+        );
+
+        odd.Start();
+        damaged.Start();
+        await damaged.UntilLoggedAsync("its data was seen to differ from this member's");
+        sound.Start();
+
+        await damaged.UntilLoggedAsync(Repaired);
+        await Until.TrueAsync(damaged.IsHealthyAsync, Timeouts.Longer);
+        (await cluster.Ctl(damaged).SucceedAsync("get", "owner", "--print-value-only")).Should().Be("right\n");
+    }
+
+    [Fact]
+    public async Task StartupProbe_ThatAsksForReadiness_SucceedsOnce_UnlessLivenessIsProbed()
+    {
+        using var cluster = await StartAsync(members: 3);
+        foreach (var member in cluster.Members)
+            await member.TerminateAsync();
+        var (starting, running) = (cluster.Members[0], cluster.Members[1]);
+        foreach (var member in new[] { starting, running })
+        {
+            File.Delete(TableOf(cluster, member, DamagedKey));
+            member.Start();
+        }
+
+        using var other = new HttpClient();
+        using var kubelet = new HttpClient();
+        kubelet.DefaultRequestHeaders.UserAgent.ParseAdd("kube-probe/1.34");
+        await Until.TrueAsync(() => ProbeAsync(other, starting, "/livez"));
+        await Until.TrueAsync(() => ProbeAsync(kubelet, running, "/livez"));
+
+        (await ProbeReadinessAsync(other, starting)).Should().Be("---------");
+        (await ProbeReadinessAsync(kubelet, starting)).Should().Be("------+--");
+        (await ProbeReadinessAsync(kubelet, running)).Should().Be("---------");
+    }
+
+    [Fact]
     public async Task Disk_ThatHasNeededThreeRepairs_GetsNoFurtherOne_UntilTheOperatorAllowsIt()
     {
         using var cluster = await StartAsync(members: 3, NoScrub);
@@ -167,6 +269,51 @@ public sealed class RepairFromPeerTests
         foreach (var member in cluster.Members)
             await cluster.ChannelOf(member).GetAsync("key0");
         return cluster;
+    }
+
+    private static async Task SaveBackupAsync(TestFolder folder, string owner)
+    {
+        using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine(owner));
+        member.Start();
+        await member.UntilReadyAsync();
+        await Kvctl.At(member.Endpoint).SucceedAsync("put", "owner", owner);
+        await Kvctl.At(member.Endpoint).SucceedAsync("snapshot", "save", folder.Combine(owner + ".db"));
+    }
+
+    private static async Task RestoreAsync(ProcessCluster cluster, ServerProcess member, string backup)
+    {
+        var everyone = cluster.InitialCluster(cluster.Members);
+        await Kvctl.Plain.SucceedAsync(
+            "snapshot",
+            "restore",
+            backup,
+            $"--data-dir={cluster.Folder(member.Name)}",
+            $"--name={member.Name}",
+            $"--initial-cluster={everyone}",
+            $"--initial-advertise-peer-urls={cluster.InitialCluster([member]).Split('=')[1]}"
+        );
+    }
+
+    /// <summary>Returns a sign for each of nine probes: + if it has succeeded, and - if not.</summary>
+    private static async Task<string> ProbeReadinessAsync(HttpClient prober, ServerProcess member)
+    {
+        var signs = "";
+        while (signs.Length < 9)
+            signs += await ProbeAsync(prober, member, "/readyz") ? '+' : '-';
+        return signs;
+    }
+
+    private static async Task<bool> ProbeAsync(HttpClient prober, ServerProcess member, string path)
+    {
+        try
+        {
+            using var answer = await prober.GetAsync(new Uri($"http://{member.Endpoint}{path}"));
+            return answer.IsSuccessStatusCode;
+        }
+        catch (HttpRequestException)
+        {
+            return false;
+        }
     }
 
     private static string ValueOf(int key)

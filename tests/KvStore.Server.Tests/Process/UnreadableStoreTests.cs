@@ -12,6 +12,7 @@ namespace KvStore.Server.Tests;
 public sealed class UnreadableStoreTests
 {
     private const string Reason = "the log cannot be applied to the damaged store";
+    private const string Remedy = "kvctl member recover";
 
     [Theory]
     [InlineData("stderr", "info")]
@@ -59,11 +60,11 @@ public sealed class UnreadableStoreTests
         again
             .Process.Errors.Split('\n')
             .Should()
-            .ContainSingle(line => line.Contains(Reason, StringComparison.Ordinal))
+            .ContainSingle(line => line.Contains(Remedy, StringComparison.Ordinal))
             .Which.Should()
-            .ContainAll(".sst", "kvctl member recover");
+            .Contain(".sst");
         if (outputs != "stderr")
-            (await File.ReadAllTextAsync(log)).Should().Contain(Reason);
+            (await File.ReadAllTextAsync(log)).Should().ContainAll(Reason, Remedy);
     }
 
     private static async Task<HttpStatusCode> StatusOfAsync(HttpClient http, ServerProcess member, string path)

@@ -13,30 +13,30 @@ internal sealed class ForeignDonor : IPeerNetwork, IReplies<Reply>
 {
     private readonly SimulatedProcess _process;
     private readonly SimulatedProcess _asker;
-    private readonly StoreRepair _repair;
+    private readonly StoreFetch _fetch;
     private readonly IRepairTarget _target;
     private KvNode? _node;
 
-    private ForeignDonor(SimulatedProcess asker, StoreRepair repair, IRepairTarget target)
+    private ForeignDonor(SimulatedProcess asker, StoreFetch fetch, IRepairTarget target)
     {
-        _process = new SimulatedProcess(asker.World, repair.Donor, (_, why) => repair.GiveUp("the stranger has ended"));
+        _process = new SimulatedProcess(asker.World, fetch.Donor, (_, why) => fetch.Fail("the stranger has ended"));
         _asker = asker;
-        _repair = repair;
+        _fetch = fetch;
         _target = target;
     }
 
-    public MemberId Id => _repair.Donor;
+    public MemberId Id => _fetch.Donor;
 
     public static ForeignDonor Send(
         NodeRun run,
         NodeMember donor,
         NodeMember asker,
-        StoreRepair repair,
+        StoreFetch fetch,
         IRepairTarget target
     )
     {
         run.World.Sometimes("fault: a donor of another history");
-        var stranger = new ForeignDonor(asker.Process!, repair, target);
+        var stranger = new ForeignDonor(asker.Process!, fetch, target);
         var stores = donor.Stores.Copy();
         using (var store = stores.Open(donor.Node!.StorePath))
         {
@@ -62,7 +62,7 @@ internal sealed class ForeignDonor : IPeerNetwork, IReplies<Reply>
     public bool TrySend(MemberId to, PeerChannel channel, ReadOnlyMemory<byte> frame)
     {
         if (to == _asker.Member && channel == PeerChannel.Snapshot)
-            _asker.After(TimeSpan.Zero, () => _ = _repair.IsUnderWay && _target.TryReceive(Id, channel, frame));
+            _asker.After(TimeSpan.Zero, () => _ = _fetch.IsUnderWay && _target.TryReceive(Id, channel, frame));
         return true;
     }
 

@@ -16,11 +16,10 @@ internal sealed class NodeMember : IReplies<Reply>
     private long _storeCallsLeft = long.MaxValue;
     private TimeSpan? _absence;
     private KnownDamage _known = new();
-    private SimulatedRepairs? _repairs;
-
-    // What one server of a process hands to the next: a store to install, or that its own store is unusable.
-    private StoreRepair? _received;
-    private bool _isStoreless;
+    private FailedStarts _failures = new();
+    private Instant _startedAt;
+    private IDisposable? _running;
+    private Continuation? _continuation;
 
     public NodeMember(NodeRun run, BootstrapPlan plan)
     {
@@ -36,6 +35,7 @@ internal sealed class NodeMember : IReplies<Reply>
             {
                 BeforeCall = BeforeStoreCall,
                 ReadFailed = (directory, failed) => _known.OnReadFailed(directory, failed),
+                OnSlowRead = HangScrub,
             }
         );
     }
@@ -66,6 +66,9 @@ internal sealed class NodeMember : IReplies<Reply>
 
     public KvNode? Node { get; private set; }
 
+    /// <summary>Null unless the run damages stores.</summary>
+    public SimulatedRepairs? Repairs { get; private set; }
+
     /// <summary>The latest revision a serializable read of this process has shown.</summary>
     public Revision Shown { get; set; }
 
@@ -85,7 +88,7 @@ internal sealed class NodeMember : IReplies<Reply>
         (StorePath, KnownVoters) = (StorePath, KnownVoters);
         Node = null;
         _known = new KnownDamage();
-        _repairs = null;
+        Repairs = null;
         var process = new SimulatedProcess(_run.World, Id, OnEnded)
         {
             LaneDelay = lane => _run.LaneDelay(Id, lane),
@@ -93,31 +96,27 @@ internal sealed class NodeMember : IReplies<Reply>
         };
         Process = process;
         _run.World.Note($"member {Id} starts");
-        var (received, isStoreless) = (_received, _isStoreless);
-        (_received, _isStoreless) = (null, false);
+        var next = _continuation;
+        _continuation = null;
+        if (next is null)
+            _failures = new FailedStarts();
+        var stopped = _running;
+        _running = null;
         process.Run(() =>
         {
-            if (received is not null)
-                Install(received);
-            if (isStoreless)
-                StartStoreless(process);
+            if (next is not null)
+                Close(stopped);
+            if (next?.Fetched is { } fetched)
+                Install(fetched);
+            if (next is { Decision: AfterFailure.Examine or AfterFailure.Fetch })
+                StartStoreless(process, next);
             else
                 StartNode(process);
         });
     }
 
-    /// <summary>
-    /// Restarts the member as its process would: to install a received store, or else to fetch one without a node.
-    /// </summary>
-    public void RestartWith(StoreRepair? received)
-    {
-        Process!.End();
-        Stores.Crash();
-        Disk.Kill();
-        _received = received;
-        _isStoreless = received is null;
-        _run.World.After(TimeSpan.Zero, Start);
-    }
+    /// <summary>Stops the member within its process, installs the fetched store, if any, and starts again.</summary>
+    public void RestartWith(StoreFetch? fetched) => Continue(new Continuation { Fetched = fetched });
 
     /// <summary>
     /// Kills the process. The member restarts after the given absence, by default within a few seconds.
@@ -173,19 +172,12 @@ internal sealed class NodeMember : IReplies<Reply>
 
     private void StartNode(SimulatedProcess process)
     {
-        KvNode node;
-        try
-        {
-            var options = _run.Options with { Priority = _run.Sites.PriorityOf(Id) };
-            node = KvNode.Start(PlatformOf(process, hasStore: true), options, _plan);
-        }
-        catch (StorageException failed) when (failed.IsStoreDamage && _run.Damage is not null)
-        {
-            _run.Damage.CheckEnd(this, failed.Message);
-            RestartWith(received: null);
-            return;
-        }
-
+        if (_failures.IsStoreSuspected)
+            _known.AskForPass();
+        var options = _run.Options with { Priority = _run.Sites.PriorityOf(Id) };
+        var node = KvNode.Start(PlatformOf(process, hasStore: true), options, _plan);
+        _running = node;
+        _startedAt = _run.World.Now;
         Node = node;
         Shown = Revision.Zero;
         Stores.HidesDamage = true;
@@ -196,11 +188,11 @@ internal sealed class NodeMember : IReplies<Reply>
         _run.Network.Connect(process, new Inbox(node));
         _run.Archive?.Start(Id, node);
         TickLater(process, () => node.Tick(process.Now));
-        BeginRepairs(process, node);
+        BeginRepairs(node);
     }
 
     /// <summary>These runs have no handshakes, so the identity file that one would have left is written here.</summary>
-    private void StartStoreless(SimulatedProcess process)
+    private void StartStoreless(SimulatedProcess process, Continuation after)
     {
         var identity = new Introduction
         {
@@ -211,36 +203,62 @@ internal sealed class NodeMember : IReplies<Reply>
         };
         new IdentityFile(Disk, _run.Options).Write(identity);
         var platform = PlatformOf(process, hasStore: false);
-        var node = StorelessNode.Start(platform, _run.Options);
+        var node = StorelessNode.Start(platform, _run.Options, after.Failure!, after.Decision);
+        _running = node;
         foreach (var peer in _run.Active.Where(peer => peer != this))
             platform.Network.SetPeer(peer.Id, []);
         _run.Network.Connect(process, node);
         TickLater(process, node.Tick);
-        BeginRepairs(process, node);
-        RefuseUnlessRepaired(process);
+        BeginRepairs(node);
     }
 
-    private void RefuseUnlessRepaired(SimulatedProcess process) => process.After(TimeSpan.FromSeconds(10), () =>
-        {
-            if (_repairs!.IsReceiving)
-                RefuseUnlessRepaired(process);
-            else
-                Kill();
-        });
-
-    private void BeginRepairs(SimulatedProcess process, IRepairTarget target)
+    private void BeginRepairs(IRepairTarget target)
     {
-        _repairs = _run.Damage is null ? null : new SimulatedRepairs(_run, this, process, target);
-        _repairs?.Begin();
+        Repairs = _run.Damage is null ? null : new SimulatedRepairs(_run, this, target, _known);
+        Repairs?.Begin();
     }
 
-    private void Install(StoreRepair received)
+    /// <summary>False if the process must exit.</summary>
+    private bool TryContinueAfter(StorageException failure)
     {
-        var isInstalled = received.TryInstall(Disk, Stores, _run.Options, out _);
+        var served = Node is null ? TimeSpan.Zero : _run.World.Now - _startedAt;
+        var decision = _failures.Add(failure, served, mayHaveDonor: true);
+        if (decision == AfterFailure.Exit)
+            return false;
+        _run.World.Sometimes($"the store failed {(Node is null ? "a start" : "a lane")}: {decision}");
+        Continue(new Continuation { Failure = failure, Decision = decision });
+        return true;
+    }
+
+    private void Continue(Continuation next)
+    {
+        Process!.End();
+        _continuation = next;
+        _run.World.After(TimeSpan.Zero, Start);
+    }
+
+    /// <summary>Stops in order. A store may lose what it has not flushed even then.</summary>
+    private void Close(IDisposable? stopped)
+    {
+        stopped?.Dispose();
+        Stores.Crash();
+        Disk.Kill();
+    }
+
+    private void Install(StoreFetch fetched)
+    {
+        var isInstalled = fetched.TryInstall(Disk, Stores, _run.Options, out var oldStore);
+        _failures.OnFetched();
         _run.World.Sometimes(isInstalled ? "a fetched store was installed" : "a fetched store did not fit the log");
-        if (isInstalled)
-            StorePath = StoppedMember.TryFind(Disk, Stores, _run.Options);
+        if (!isInstalled)
+            return;
+        _run.Damage!.CheckReplaced(this, oldStore);
+        StorePath = StoppedMember.TryFind(Disk, Stores, _run.Options);
     }
+
+    /// <summary>A real drive retries a bad sector for many seconds, and the lane that reads it waits.</summary>
+    private void HangScrub() =>
+        Process!.Hang(_run.World.Between(TimeSpan.FromSeconds(11), TimeSpan.FromSeconds(15)), "background", "repair");
 
     private NodePlatform PlatformOf(SimulatedProcess process, bool hasStore) =>
         new()
@@ -272,17 +290,8 @@ internal sealed class NodeMember : IReplies<Reply>
     private void OnEnded(SimulatedProcess process, string why)
     {
         _run.OnEnded(Id, why);
-        if (
-            Node is not null
-            && _known.Cause is not null
-            && why.Contains(SimulatedDamage.Text, StringComparison.Ordinal)
-        )
-        {
-            _run.World.Sometimes("a member could not apply its log");
-            RestartWith(received: null);
+        if (process.Failure is { } failure && TryContinueAfter(failure))
             return;
-        }
-
         if (!_isDiskFull || _run.IsHealed)
             Heal();
         Stores.Crash();
@@ -308,6 +317,7 @@ internal sealed class NodeMember : IReplies<Reply>
     public void FillDisk(TimeSpan until)
     {
         _run.World.Sometimes("fault: disk full");
+        _run.Damage?.Differing.OnDiskFault(this);
         _isDiskFull = true;
         Disk.CapacityBytes = Disk.UsedBytes + _run.World.Chance.Below(20_000);
         _run.World.After(until, () =>
@@ -322,7 +332,7 @@ internal sealed class NodeMember : IReplies<Reply>
     /// refuses, the bit is repaired, as an operator would do from a backup, so that the majority is not lost
     /// permanently. The last segment is spared, because damage in its last record looks like a torn write.
     /// </summary>
-    private void RotBit()
+    public void RotBit()
     {
         var segments = Disk.List(_run.Options.WalDirectory)
             .Where(static name => name.EndsWith(".wal", StringComparison.Ordinal))
@@ -347,12 +357,22 @@ internal sealed class NodeMember : IReplies<Reply>
         _isRotten = false;
     }
 
+    /// <summary>What one run of a member hands to the next within its process.</summary>
+    private sealed record Continuation
+    {
+        public StoreFetch? Fetched { get; init; }
+
+        public StorageException? Failure { get; init; }
+
+        public AfterFailure Decision { get; init; }
+    }
+
     /// <summary>Takes the answers to a <see cref="ForeignDonor"/> there, and all other frames to the network.</summary>
     private sealed class Link(IPeerNetwork network, NodeMember sender) : IPeerNetwork
     {
         public bool TrySend(MemberId to, PeerChannel channel, ReadOnlyMemory<byte> frame)
         {
-            if (channel != PeerChannel.Snapshot || sender._repairs?.Stranger is not { } stranger || stranger.Id != to)
+            if (channel != PeerChannel.Snapshot || sender.Repairs?.Stranger is not { } stranger || stranger.Id != to)
                 return network.TrySend(to, channel, frame);
             stranger.Receive(frame);
             return true;

@@ -272,6 +272,7 @@ public sealed class NodeRun
 
     private void RunSafetyPhase()
     {
+        Damage?.PrepareFounders();
         foreach (var member in _members.Values)
             member.Start();
         Clients.Begin();
@@ -301,6 +302,9 @@ public sealed class NodeRun
         {
             Repeat(TimeSpan.FromMilliseconds(300), Damage.ProposeHistory);
             Repeat(World.Between(TimeSpan.FromSeconds(2), TimeSpan.FromSeconds(12)), Damage.DamageOne);
+            Repeat(TimeSpan.FromSeconds(8), Damage.FailReadsBriefly);
+            Repeat(TimeSpan.FromSeconds(8), Damage.LeaveFolder);
+            Repeat(TimeSpan.FromSeconds(8), () => AnyMember().RotBit());
         }
 
         World.RunUntil(new Instant(_safetyPhase.Ticks));
@@ -408,6 +412,7 @@ public sealed class NodeRun
     {
         var member = AnyMember();
         World.Sometimes("fault: broken call of a disk or store");
+        Damage?.Differing.OnDiskFault(member);
         if (World.Chance.Chance(1, 4))
             member.CrashInStore(1 + World.Chance.Below(30));
         else

@@ -27,6 +27,7 @@ internal sealed class NodeTrace(NodeMember member, NodeRun run) : ITraceSink
                 break;
             case TraceKind.SnapshotInstalled:
                 member.SnapshotsInstalled++;
+                run.Damage?.CheckStore(member);
                 break;
             case TraceKind.LeaseExpired:
                 run.Clients.Leases.OnExpired(new LeaseId((long)traceEvent.A));

@@ -1,73 +1,187 @@
 using KvStore.Node;
+using KvStore.Platform;
 using KvStore.Primitives;
 
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Asks peers for a store while the store of one process is damaged, as the server's DamageRepair and StorelessRepair
-/// do. It only picks donors and waits; each decision is the product's. A <see cref="ForeignDonor"/> may answer.
+/// Carries out the steps of the product's <see cref="RepairDriver"/> for one run of a member, and compares the member
+/// with the voters, as the server's RepairJob and DigestCheck do. A <see cref="ForeignDonor"/> may answer a call.
 /// </summary>
-internal sealed class SimulatedRepairs(NodeRun run, NodeMember member, SimulatedProcess process, IRepairTarget target)
+internal sealed class SimulatedRepairs
 {
-    private static readonly TimeSpan _pollMax = TimeSpan.FromMilliseconds(500);
+    /// <summary>
+    /// A week of the record of repairs passes in 21 simulated seconds, so that its limit begins and ends.
+    /// </summary>
+    private const int WallClockRate = 8 * 3600;
 
-    private StoreRepair? _repair;
+    private static readonly TimeSpan _pollMax = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan _comparisonPauseMax = TimeSpan.FromSeconds(5);
+
+    private readonly NodeRun _run;
+    private readonly NodeMember _member;
+    private readonly SimulatedProcess _process;
+    private readonly IRepairTarget _target;
+    private readonly PeerAgreements _agreements;
+    private readonly RepairDriver _driver;
+    private readonly Donor? _donor;
+    private StoreFetch? _asked;
+
+    public SimulatedRepairs(NodeRun run, NodeMember member, IRepairTarget target, KnownDamage damage)
+    {
+        _run = run;
+        _member = member;
+        _process = member.Process!;
+        _target = target;
+        _agreements = new PeerAgreements(new AgreementFile(member.Disk, run.Options));
+        var record = new RepairRecord(member.Disk, run.Options, () =>
+            DateTimeOffset.UnixEpoch.AddTicks(World.Now.Ticks * WallClockRate)
+        );
+        _driver = new RepairDriver(target, damage, record, static () => DamageFaults.History);
+        _donor = target is KvNode node ? new Donor(node, _agreements) : null;
+    }
 
     /// <summary>The stranger that has taken the place of the present donor, or null.</summary>
     public ForeignDonor? Stranger { get; private set; }
 
-    public bool IsReceiving => _repair is { Stage: RepairStage.Receiving or RepairStage.Received };
+    private SimulatedWorld World => _run.World;
 
-    private SimulatedWorld World => run.World;
+    private DifferingData Differing => _run.Damage!.Differing;
 
-    public void Begin() => process.After(World.Between(TimeSpan.Zero, _pollMax), Poll);
-
-    private void Poll()
+    public void Begin()
     {
-        if (_repair is { Stage: RepairStage.Received })
+        StepLater();
+        if (_target is KvNode node)
+            CompareLater(node);
+    }
+
+    private void StepLater() => _process.After(World.Between(TimeSpan.Zero, _pollMax), Step);
+
+    private void Step()
+    {
+        CountFailedFetch();
+        switch (_driver.Next(_process.Now))
         {
-            World.Sometimes(
-                target is KvNode ? "a running member fetched a store" : "a storeless member fetched a store"
-            );
-            if (run.Leader is null)
-                World.Sometimes("a store was fetched without a leader");
-            member.RestartWith(_repair);
+            case RepairStep.Survey:
+                _driver.OnSurveyed([.. Peers().Select(FactsOf)]);
+                break;
+            case RepairStep.Ask ask:
+                Ask(ask.Fetch);
+                break;
+            case RepairStep.Report report:
+                World.Note($"member {_member.Id} cannot repair its store: {report.Problem}");
+                CountRefusals(report.Problem);
+                break;
+            case RepairStep.Install install:
+                World.Sometimes(
+                    _driver.IsStoreless ? "a storeless member fetched a store" : "a running member fetched a store"
+                );
+                if (_run.Leader is null)
+                    World.Sometimes("a store was fetched without a leader");
+                _member.RestartWith(install.Fetch);
+                return;
+            case RepairStep.Keep when _driver.IsStoreless:
+                World.Sometimes("a storeless member could read its store again");
+                _member.RestartWith(fetched: null);
+                return;
+            case RepairStep.GiveUp:
+                World.Sometimes("a storeless member gave up");
+                _member.Kill();
+                return;
+        }
+
+        StepLater();
+    }
+
+    /// <summary>A storeless member knows the peers that have dialled it.</summary>
+    private IEnumerable<MemberId> Peers()
+    {
+        if (_target is not KvNode node)
+            return _run.Active.Select(static peer => peer.Id).Where(peer => Reach(peer) is not null);
+        return node.Status.Members.Select(static peer => peer.Id).Where(peer => peer != _member.Id);
+    }
+
+    /// <summary>The peer, if it runs with its store and a call gets through.</summary>
+    private NodeMember? Reach(MemberId id)
+    {
+        var isCut = _run.Network.IsCut(_member.Id, id) || _run.Network.IsCut(id, _member.Id);
+        return isCut || id == _member.Id ? null : _run.Active.FirstOrDefault(peer => peer.Id == id && peer.IsUp);
+    }
+
+    private DonorFacts FactsOf(MemberId id)
+    {
+        var peer = Reach(id);
+        var status = _member.Node?.Status;
+        return new DonorFacts(id)
+        {
+            IsConnected = peer is not null,
+            Agreement = _agreements.With(id),
+            ChecksItself = _run.Network.Features(id).HasFlag(PeerFeatures.ComparedDonors),
+            Digest = peer is null ? [] : DifferingData.DigestOf(peer),
+            IsLearner = status?.Members.Any(member => member.Id == id && member.IsLearner) ?? false,
+            IsLeader = status?.Leader == id,
+        };
+    }
+
+    private void Ask(StoreFetch fetch)
+    {
+        _asked = fetch;
+        if (Reach(fetch.Donor) is not { } donor)
+            fetch.Fail("it does not answer");
+        else if (!_run.IsHealed && World.Chance.Chance(1, 5))
+            Stranger = ForeignDonor.Send(_run, donor, _member, fetch, _target);
+        else if (donor.Repairs!.Answer(_member) is { } refusal)
+            fetch.Fail(refusal);
+    }
+
+    /// <summary>Returns this member's refusal, or null if it sends its store.</summary>
+    private string? Answer(NodeMember asker)
+    {
+        var isOlder = !_run.Network.Features(_member.Id).HasFlag(PeerFeatures.ComparedDonors);
+        var refusal = isOlder ? AnswerAsOlderRelease(_member.Node!, asker.Id) : _donor!.TrySend(asker.Id);
+        Differing.OnAsked(_member, asker, isOlder, gives: refusal is null);
+        return refusal;
+    }
+
+    /// <summary>At worst, such a release has not yet compared its data.</summary>
+    private static string? AnswerAsOlderRelease(KvNode node, MemberId asker)
+    {
+        var request = new NodeRequest.SendStore(asker, node.Status.Term);
+        return node.Damage is null && node.TryAsk(RequestId.None, request) ? null : "an older release refuses";
+    }
+
+    private void CountFailedFetch()
+    {
+        if (_asked is not { Stage: FetchStage.Failed } failed)
             return;
-        }
+        World.Sometimes($"a fetch failed: {string.Concat(failed.Problem.TakeWhile(static c => !char.IsDigit(c)))}");
+        _asked = null;
+        Stranger?.End();
+        Stranger = null;
+    }
 
-        if (_repair is { Stage: RepairStage.Failed })
+    private void CountRefusals(string problem)
+    {
+        string[] refusals = ["was seen to differ", "its release does not check", "repairs within a week"];
+        foreach (var refusal in refusals.Where(refusal => problem.Contains(refusal, StringComparison.Ordinal)))
+            World.Sometimes($"a donor was not asked: {refusal}");
+    }
+
+    private void CompareLater(KvNode node) => _process.After(World.Between(TimeSpan.Zero, _comparisonPauseMax), () =>
         {
-            World.Sometimes(
-                $"a repair failed: {string.Concat(_repair.Problem.TakeWhile(static c => !char.IsDigit(c)))}"
-            );
-            _repair = null;
-            Stranger?.End();
-            Stranger = null;
-        }
+            foreach (var voter in node.Status.Members.Where(static member => !member.IsLearner))
+                Compare(node, voter.Id);
+            CompareLater(node);
+        });
 
-        if (_repair is null && target is not KvNode { Damage: null } && run.AnyMember() is var donor && donor != member)
-            Ask(donor);
-        Begin();
-    }
-
-    private void Ask(NodeMember donor)
+    private void Compare(KvNode node, MemberId voter)
     {
-        var repair = new StoreRepair(donor.Id, RepairCause.Damage, DamageFaults.History);
-        _repair = repair;
-        target.Expect(repair);
-        if (!donor.IsUp || run.Network.IsCut(member.Id, donor.Id))
-            repair.GiveUp("it does not answer");
-        else if (World.Chance.Chance(1, 5))
-            Stranger = ForeignDonor.Send(run, donor, member, repair, target);
-        else
-            donor.Process!.Run(() => Answer(donor.Node!, repair));
-    }
-
-    private void Answer(KvNode donor, StoreRepair repair)
-    {
-        if (donor.Damage is not null)
-            repair.GiveUp("its store is damaged, too");
-        else if (!donor.TryAsk(RequestId.None, new NodeRequest.SendStore(member.Id, donor.Status.Term)))
-            repair.GiveUp("it is too busy");
+        if (Reach(voter) is not { } peer)
+            return;
+        if (DigestVerdict.Of(DifferingData.DigestOf(_member), DifferingData.DigestOf(peer)) is not { } verdict)
+            return;
+        _agreements.Record(voter, verdict, node.Status.RemovedMembers);
+        if (verdict.Differs)
+            Differing.OnSeen(_member, voter);
     }
 }

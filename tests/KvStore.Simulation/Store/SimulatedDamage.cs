@@ -10,9 +10,10 @@ public sealed record SimulatedDamage(DamageKind Kind, byte[] Key)
     public const string Text = "simulated damage";
 
     /// <summary>True if only a value is lost, which a member does not need to start or to apply a put.</summary>
-    public bool IsOfValue => Kind == DamageKind.Block && Key is [(byte)'R', ..];
+    public bool IsOfValue => Kind is DamageKind.Block or DamageKind.SlowSector && Key is [(byte)'R', ..];
 
-    internal static StorageException Failure(string directory) => new(StorageFailure.Corrupt, $"{directory}: {Text}");
+    internal StorageException FailureIn(string directory) =>
+        new(Kind == DamageKind.SlowSector ? StorageFailure.Io : StorageFailure.Corrupt, $"{directory}: {Text}");
 
     /// <summary>True if a read of the keys in [first, last] meets the block. An empty last key is no bound.</summary>
     internal bool IsWithin(ReadOnlySpan<byte> first, ReadOnlySpan<byte> last) =>
@@ -29,4 +30,9 @@ public enum DamageKind
 
     /// <summary>As <see cref="Block"/>, and the store does not open again.</summary>
     Manifest,
+
+    /// <summary>
+    /// As <see cref="Block"/>, but the disk reports an error, for which the scrub waits many seconds.
+    /// </summary>
+    SlowSector,
 }

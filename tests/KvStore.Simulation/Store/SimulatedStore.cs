@@ -84,6 +84,24 @@ public sealed class SimulatedStore : IOrderedStore
         };
     }
 
+    /// <summary>As the real scrub, this reports no failed read to the provider.</summary>
+    public byte[]? Scrub(ReadOnlySpan<byte> position, long bytesMax)
+    {
+        var first = position.ToArray();
+        using var scan = new SimulatedScan(Current(), position, [])
+        {
+            BeforeStep = BeforeScanStep,
+            OnReached = key => MustScrub(first, key),
+        };
+        for (var bytes = 0L; scan.MoveNext(); bytes += scan.Key.Length + scan.Value.Length)
+        {
+            if (bytes >= bytesMax)
+                return scan.Key.ToArray();
+        }
+
+        return null;
+    }
+
     public void Flush()
     {
         _ = Current();
@@ -119,14 +137,32 @@ public sealed class SimulatedStore : IOrderedStore
 
     private void MustRead(ReadOnlySpan<byte> first, ReadOnlySpan<byte> last)
     {
-        if (_files.Damage is { } damage && !_provider.HidesDamage && damage.IsWithin(first, last))
-            throw _provider.Fail(_directory);
+        if (FailureOfRead(first, last) is { } failure)
+            throw _provider.Report(_directory, failure);
+    }
+
+    private void MustScrub(ReadOnlySpan<byte> first, ReadOnlySpan<byte> last)
+    {
+        if (FailureOfRead(first, last) is not { } failure)
+            return;
+        if (_files.Damage is { Kind: DamageKind.SlowSector })
+            _provider.Options.OnSlowRead?.Invoke();
+        throw failure;
+    }
+
+    private StorageException? FailureOfRead(ReadOnlySpan<byte> first, ReadOnlySpan<byte> last)
+    {
+        if (_provider.HidesDamage)
+            return null;
+        return _files.Damage is { } damage && damage.IsWithin(first, last)
+            ? damage.FailureIn(_directory)
+            : _provider.TakePassingError();
     }
 
     private void MustTakeWrites()
     {
-        if (_files.Damage is { Kind: DamageKind.FailedMerge })
-            throw _provider.Fail(_directory);
+        if (_files.Damage is { Kind: DamageKind.FailedMerge } damage)
+            throw _provider.Report(_directory, damage.FailureIn(_directory));
     }
 
     private SortedBytes? Current()

@@ -19,6 +19,9 @@ public sealed record SimulatedStoreOptions
     /// <summary>Hears the directory of a store whose damage has failed a call, as the real provider's does.</summary>
     public Action<string, Platform.StorageException>? ReadFailed { get; set; }
 
+    /// <summary>Called when the scrub meets a <see cref="DamageKind.SlowSector"/>, before its read fails.</summary>
+    public Action? OnSlowRead { get; set; }
+
     /// <summary>Called before each step of a scan, in the stores that are opened while this is set.</summary>
     public Action? BeforeScanStep { get; set; }
 }

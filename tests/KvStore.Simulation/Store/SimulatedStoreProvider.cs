@@ -24,14 +24,17 @@ public sealed class SimulatedStoreProvider : IOrderedStoreProvider
     /// <summary>While this is true, damage fails no read. So checkers can read what a member has stored.</summary>
     public bool HidesDamage { get; set; }
 
+    /// <summary>The number of further reads that fail, in whichever store, although nothing is damaged.</summary>
+    public int PassingErrors { get; set; }
+
     public IOrderedStore Open(string directory)
     {
         Before(StoreCall.Open);
         if (!_directories.TryGetValue(directory, out var files))
             _directories[directory] = files = new SimulatedStoreFiles(null);
         RefuseIfOpen(directory, files);
-        if (files.Damage is { Kind: DamageKind.Manifest })
-            throw Fail(directory);
+        if (files.Damage is { Kind: DamageKind.Manifest } damage)
+            throw Report(directory, damage.FailureIn(directory));
         var store = new SimulatedStore(this, files, directory) { BeforeScanStep = Options.BeforeScanStep };
         files.OpenedBy = store;
         return store;
@@ -75,6 +78,14 @@ public sealed class SimulatedStoreProvider : IOrderedStoreProvider
 
     public bool Has(string directory) => _directories.ContainsKey(directory);
 
+    /// <summary>Looks for a record, past all faults.</summary>
+    public bool Contains(string directory, ReadOnlySpan<byte> key) =>
+        SortedBytes.Find(_directories.GetValueOrDefault(directory)?.Newest, key) is not null;
+
+    /// <summary>Adds a store that no catalog lists, with one record.</summary>
+    public void AddLeftover(string directory, ReadOnlySpan<byte> key) =>
+        AddCheckpoint(directory, SortedBytes.Put(null, key.ToArray(), []));
+
     public SimulatedDamage? DamageOf(string directory) => _directories.GetValueOrDefault(directory)?.Damage;
 
     public void Damage(string directory, SimulatedDamage damage) => _directories[directory].Damage = damage;
@@ -101,9 +112,16 @@ public sealed class SimulatedStoreProvider : IOrderedStoreProvider
             files.Damage = null;
     }
 
-    internal StorageException Fail(string directory)
+    internal StorageException? TakePassingError()
     {
-        var failure = SimulatedDamage.Failure(directory);
+        if (PassingErrors == 0)
+            return null;
+        PassingErrors--;
+        return new StorageException(StorageFailure.Io, "an error that passes");
+    }
+
+    internal StorageException Report(string directory, StorageException failure)
+    {
         Options.ReadFailed?.Invoke(directory, failure);
         return failure;
     }

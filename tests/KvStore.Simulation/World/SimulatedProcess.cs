@@ -35,6 +35,9 @@ public sealed class SimulatedProcess
 
     public bool IsAlive { get; private set; } = true;
 
+    /// <summary>The failure of the storage that has ended the process, or null.</summary>
+    public StorageException? Failure { get; private set; }
+
     public Instant Now => new(_clockStart + (long)(World.Now.Ticks * _clockRate));
 
     /// <summary>Returns the time that the named lane (worker thread) needs for its next batch of messages.</summary>
@@ -113,6 +116,7 @@ public sealed class SimulatedProcess
         }
         catch (StorageException failure)
         {
+            Failure = failure;
             EndBecause($"storage failed: {failure.Failure} {failure.Message}");
         }
         catch (Exception defect)

@@ -15,6 +15,11 @@ internal static class RecoveryLosses
     {
         void Warn(string text) => call.Errors.Write(GoText.Of($"warning: {text}\n"));
 
+        if (data.EndsAtDamage && !isForced)
+            throw Outcome.Refusal(
+                $"{TopText.Printable(data.LostEnd!)}; the recovered data would lack the writes from there on, "
+                    + "so recover another member whose last entry is at least as new, or use --force"
+            );
         if (data.LostEnd is { } cut)
             Warn(
                 $"{TopText.Printable(cut)}; the recovered data will lack any writes that were there, so {OtherSource}"

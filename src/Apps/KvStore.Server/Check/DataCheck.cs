@@ -13,7 +13,7 @@ internal static class DataCheck
     public static void Run(IFileSystem files, NodeOptions node, Func<bool> isRunning, CheckReport report)
     {
         var earlier = new HashSet<string>(StringComparer.Ordinal);
-        while (TryRead(files, node) is { } failure)
+        while (TryRead(files, node, report) is { } failure)
         {
             var isRepeated = !earlier.Add(failure.Message);
             if (isRepeated || (earlier.Count == Attempts && !isRunning()))
@@ -32,11 +32,15 @@ internal static class DataCheck
         }
     }
 
-    private static StorageException? TryRead(IFileSystem files, NodeOptions node)
+    private static StorageException? TryRead(IFileSystem files, NodeOptions node, CheckReport report)
     {
         try
         {
-            MemberInspection.ReadAll(files, new RocksOrderedStoreProvider(new RocksStoreOptions()), node);
+            var stores = new RocksOrderedStoreProvider(new RocksStoreOptions());
+            if (MemberInspection.ReadAll(files, stores, node) is { } old)
+                report.Warn(
+                    $"--data-dir: {old.Message}; the store has those entries, so the member can start; check the disk"
+                );
             return null;
         }
         catch (StorageException failed)

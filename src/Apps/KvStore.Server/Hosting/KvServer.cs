@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Runtime.ExceptionServices;
 using KvStore.Api;
 using KvStore.Node;
 using KvStore.Platform;
@@ -20,9 +19,6 @@ internal sealed class KvServer : IAsyncDisposable
     private readonly ServerParts _parts;
     private readonly TaskCompletionSource<int> _ending;
     private readonly CancellationTokenSource _stopping = new();
-    private readonly TaskCompletionSource<StoreRepair> _repair = new(
-        TaskCreationOptions.RunContinuationsAsynchronously
-    );
 
     // Startup sets these fields in this order. If startup fails, the later fields stay null.
     private Takeover? _takeover;
@@ -40,27 +36,20 @@ internal sealed class KvServer : IAsyncDisposable
 
     private KvServer(ServerParts parts, TaskCompletionSource<int> ending) => (_parts, _ending) = (parts, ending);
 
-    /// <summary>
-    /// Completes if the member has fetched a store to replace its own. Stop the member before replacing the store.
-    /// </summary>
-    public Task<StoreRepair> Repair => _repair.Task;
-
-    /// <inheritdoc cref="LaneFailures.Breakdown"/>
-    public Task<StorageException> Breakdown => _parts.LaneFailures.Breakdown;
+    public ServerParts Parts => _parts;
 
     private ServerOptions Options => _parts.Options;
 
     private ILogger Logger => _parts.Logger;
 
     public static async Task<KvServer> StartAsync(
-        ServerOptions options,
-        ILogger logger,
+        ServerParts parts,
         TaskCompletionSource<int> ending,
         bool wasRepaired,
         CancellationToken stop
     )
     {
-        var server = new KvServer(new ServerParts(options, logger), ending);
+        var server = new KvServer(parts, ending);
         try
         {
             await server.StartUnlessBrokenAsync(wasRepaired, stop);
@@ -73,30 +62,10 @@ internal sealed class KvServer : IAsyncDisposable
         }
     }
 
-    /// <summary>
-    /// Replaces the store of a member that cannot run with it. Call this when no other server of this process runs.
-    /// </summary>
-    /// <exception cref="StorageException">No peer has sent a store.</exception>
-    public static async Task RepairAsync(
-        ServerOptions options,
-        ILogger logger,
-        StorageException damage,
-        CancellationToken stop
-    )
+    public static void BindPorts(ServerParts parts)
     {
-        var parts = new ServerParts(options, logger);
-        var server = new KvServer(parts, new TaskCompletionSource<int>());
-        StoreRepair repair;
-        await using (server)
-        {
-            if (!StorelessNode.MayHaveDonor(parts.Files, NodeSetup.DirectoriesInUse(parts)))
-                ExceptionDispatchInfo.Throw(damage);
-            server.BindPorts();
-            DataDirectories.Pin(parts);
-            repair = await new StorelessRepair(parts, damage).RunAsync(stop);
-        }
-
-        server.ReplaceStore(repair);
+        foreach (var (flag, urls) in ListenersOf(parts.Options))
+            parts.Sockets.Bind(flag, urls);
     }
 
     public static (string Flag, IReadOnlyList<ServerUrl> Urls)[] ListenersOf(ServerOptions options) =>
@@ -115,7 +84,8 @@ internal sealed class KvServer : IAsyncDisposable
     {
         var started = Stopwatch.GetTimestamp();
         _parts.Calls.EndProlonged();
-        if (_clientListeners is not null)
+        // After the failure of a lane, the open calls cannot finish.
+        if (_clientListeners is not null && _parts.LaneFailure is null)
             await _clientListeners.DrainAsync();
         if (_node is { IsHalted: false } node && _services is not null)
             await TransferLeadershipAsync(node);
@@ -150,15 +120,13 @@ internal sealed class KvServer : IAsyncDisposable
         Logger.Info("closed etcd server", ("name", Options.Name), ("data-dir", Options.DataDirectory));
     }
 
-    /// <inheritdoc cref="NodeSetup.ReplaceStore"/>
-    public void ReplaceStore(StoreRepair repair) => NodeSetup.ReplaceStore(_parts, repair);
-
     /// <summary>A start waits for the log's entries, which a lane that has failed never applies.</summary>
     private async Task StartUnlessBrokenAsync(bool wasRepaired, CancellationToken stop)
     {
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(stop);
         var starting = StartAsync(wasRepaired, ended.Token);
-        if (await Task.WhenAny(starting, Breakdown) == starting)
+        await Task.WhenAny(starting, _parts.Interrupted);
+        if (_parts.LaneFailure is not { } failure)
         {
             await starting;
             return;
@@ -166,7 +134,7 @@ internal sealed class KvServer : IAsyncDisposable
 
         await ended.CancelAsync();
         await starting.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        throw await Breakdown;
+        throw failure;
     }
 
     private async Task StartAsync(bool wasRepaired, CancellationToken stop)
@@ -184,7 +152,7 @@ internal sealed class KvServer : IAsyncDisposable
         await Bootstrap.CheckOwnerAsync(_parts, node, stop);
         var member = BuildAround(node, lateNetwork);
         var verification = new TakeoverVerification(_parts, member);
-        StoreFetch.AnswerPeers(member);
+        DonorCalls.AnswerPeers(member);
         await member.Peers.StartAsync();
         _parts.WarmUp.Start(_parts.Jobs, () => _parts.Pins.Resolve(node.StorePath), _stopping.Token);
 
@@ -206,22 +174,22 @@ internal sealed class KvServer : IAsyncDisposable
         _parts.Jobs.Start("memory-trim", trimmer.RunAsync, _stopping.Token);
         var clients = new ClientStartup(_parts, member, _clientListeners, wasConverted: _takeover is not null);
         _clientStartup = clients.RunAsync(_ending, _stopping.Token);
-        var repairs = new DamageRepair(_parts, member);
-        StartRepairJob("store-repair", async stopping => await repairs.RunAsync(stopping));
+        var repairs = RepairJob.Of(_parts, member);
+        StartRepairJob("store-repair", async stopping => await repairs.WatchAsync(stopping));
         if (verification.IsDue)
             StartRepairJob("takeover-comparison", stopping =>
                 verification.RunAsync(_clientStartup, wasRepaired, stopping)
             );
     }
 
-    /// <summary>Runs a job that may end with a fetched store, which <see cref="Repair"/> then hands on.</summary>
-    private void StartRepairJob(string name, Func<CancellationToken, Task<StoreRepair?>> job) =>
+    /// <summary>Runs a job that may end with a fetched store, for which the member then stops.</summary>
+    private void StartRepairJob(string name, Func<CancellationToken, Task<StoreFetch?>> job) =>
         _parts.Jobs.Start(
             name,
             async stopping =>
             {
-                if (await job(stopping) is { } repair)
-                    _repair.TrySetResult(repair);
+                if (await job(stopping) is { } fetch)
+                    _parts.Interrupt(new RestartCause.Fetched(fetch));
             },
             _stopping.Token
         );
@@ -241,7 +209,7 @@ internal sealed class KvServer : IAsyncDisposable
                 $"--memory-mlock: cannot lock the memory: {refusal}; raise the limit of locked memory (ulimit -l, or LimitMEMLOCK in systemd)"
             );
         _takeover = Takeover.Begin(Options, _parts.Files, Logger);
-        BindPorts();
+        BindPorts(_parts);
         _tracing = Tracing.Start(Options.Tracing);
         DataDirectories.Prepare(_parts, "data-dir", Options.DataDirectory);
         SelfSignedCertificates.Prepare(Options, Logger, TimeProvider.System);
@@ -255,12 +223,6 @@ internal sealed class KvServer : IAsyncDisposable
         metrics.Audit = _audit;
         _archive = MemberArchive.Of(Options, _parts.Files, Logger);
         metrics.Archive = _archive;
-    }
-
-    private void BindPorts()
-    {
-        foreach (var (flag, urls) in ListenersOf(Options))
-            _parts.Sockets.Bind(flag, urls);
     }
 
     private async Task<KvNode> StartNodeAsync(IPeerNetwork network, CancellationToken stop)
@@ -317,6 +279,7 @@ internal sealed class KvServer : IAsyncDisposable
         var api = _parts.Api with
         {
             RecentRepairs = () => _parts.Repairs.Count,
+            AgreementFile = new AgreementFile(_parts.Files, NodeSetup.DirectoriesInUse(_parts)),
             Audit = _audit?.Trail,
             ArchiveStatus = _archive is null ? null : _archive.Status,
             HadArchive = hadArchive,

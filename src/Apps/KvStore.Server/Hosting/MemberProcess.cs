@@ -180,31 +180,10 @@ internal static class MemberProcess
         ProcessStop stop
     )
     {
-        KvServer? server = null;
+        await using var runs = new MemberRuns(options, logger, ending, stop.Asked);
         try
         {
-            // Each further round follows the replacement of the store.
-            for (var hasMajorityStore = false; !ending.Task.IsCompleted; )
-            {
-                try
-                {
-                    server = await KvServer.StartAsync(options, logger, ending, hasMajorityStore, stop.Asked);
-                    await Task.WhenAny(ending.Task, server.Repair, server.Breakdown);
-                    if (ending.Task.IsCompleted)
-                        break;
-                    var stopped = server;
-                    server = null;
-                    await stopped.DisposeAsync();
-                    var repair = stopped.Repair.IsCompleted ? await stopped.Repair : throw await stopped.Breakdown;
-                    stopped.ReplaceStore(repair);
-                    hasMajorityStore |= repair.Cause == Node.RepairCause.Takeover;
-                }
-                catch (StorageException damage) when (damage.IsStoreDamage)
-                {
-                    await KvServer.RepairAsync(options, logger, damage, stop.Asked);
-                }
-            }
-
+            await runs.RunAsync();
             return await ending.Task;
         }
         catch (OperationCanceledException) when (stop.Asked.IsCancellationRequested)
@@ -221,8 +200,6 @@ internal static class MemberProcess
         {
             // Start the deadline even without a signal, because a removed member must exit in time, too.
             stop.StartDeadline();
-            if (server is not null)
-                await server.DisposeAsync();
         }
     }
 

@@ -100,19 +100,15 @@ internal static class NodeSetup
     /// <summary>
     /// Replaces this member's store with the one fetched from another member. Call this while the member is stopped.
     /// </summary>
-    public static void ReplaceStore(ServerParts parts, StoreRepair repair)
+    public static void ReplaceStore(ServerParts parts, StoreFetch fetch)
     {
         var stores = new RocksOrderedStoreProvider(new RocksStoreOptions { Pins = parts.Pins });
-        if (repair.Cause == RepairCause.Damage)
-        {
-            parts.Repairs.Add();
+        if (fetch.Cause == RepairCause.Damage)
             TakeoverFiles.MarkCopied(parts.Files, AsGiven(parts.Options));
-        }
-
-        var donor = ("from", repair.Donor.ToString());
-        if (!repair.TryInstall(parts.Files, stores, DirectoriesInUse(parts), out var old))
-            parts.Logger.Fail(null, "cannot use the store of a peer", donor, ("reason", repair.Problem));
-        else if (repair.Cause == RepairCause.Damage)
+        var donor = ("from", fetch.Donor.ToString());
+        if (!fetch.TryInstall(parts.Files, stores, DirectoriesInUse(parts), out var old))
+            parts.Logger.Fail(null, "cannot use the store of a peer", donor, ("reason", fetch.Problem));
+        else if (fetch.Cause == RepairCause.Damage)
             parts.Logger.Warn(
                 "replaced the damaged store with that of a peer; check the disk",
                 donor,
@@ -174,8 +170,10 @@ internal static class NodeSetup
         return !isSpent;
     }
 
-    public static NodeOptions DirectoriesInUse(ServerParts parts) =>
-        TakeoverFiles.InUse(parts.Files, AsGiven(parts.Options));
+    public static NodeOptions DirectoriesInUse(ServerParts parts) => DirectoriesInUse(parts.Files, parts.Options);
+
+    public static NodeOptions DirectoriesInUse(Platform.IFileSystem files, ServerOptions options) =>
+        TakeoverFiles.InUse(files, AsGiven(options));
 
     /// <summary>Logs a defragmentation with etcd's messages.</summary>
     private static void LogMerge(ILogger logger, StoreMerge merge)

@@ -1,5 +1,6 @@
 using KvStore.Api;
 using KvStore.Node;
+using KvStore.Platform;
 using KvStore.Platform.Linux;
 using KvStore.Primitives;
 using KvStore.RocksDb;
@@ -10,6 +11,10 @@ namespace KvStore.Server;
 /// <summary>The parts of a server that exist before its node does. <see cref="KvServer"/> disposes them.</summary>
 internal sealed class ServerParts
 {
+    private readonly TaskCompletionSource<RestartCause> _interrupted = new(
+        TaskCreationOptions.RunContinuationsAsynchronously
+    );
+
     public ServerParts(ServerOptions options, ILogger logger)
     {
         Options = options;
@@ -20,12 +25,7 @@ internal sealed class ServerParts
         Probes = new StartProbes(options, Sockets, Descriptors, logger);
         var refusals = new LoadRefusals(TimeProvider.System, new EdgeLogger(logger));
         Memory = new MemberMemory(options.Memory, refusals, logger);
-        LaneFailures = new LaneFailures(
-            Damage,
-            () => StorelessNode.MayHaveDonor(Files, NodeSetup.DirectoriesInUse(this)),
-            logger
-        );
-        Lanes = new ThreadLaneFactory(LaneFailures.OnFailed);
+        Lanes = new ThreadLaneFactory(OnLaneFailed);
         Api = options.Memory.Limit(ApiOptionsOf(options, refusals, logger), Memory.Entries);
         Calls = new PendingCalls(Api);
         var slow = new SlowRequests(
@@ -69,7 +69,12 @@ internal sealed class ServerParts
     public RepairRecord Repairs =>
         field ??= new RepairRecord(Files, NodeSetup.DirectoriesInUse(this), TimeProvider.System.GetUtcNow);
 
-    public LaneFailures LaneFailures { get; }
+    /// <summary>Completes if the member must stop, although its process goes on.</summary>
+    public Task<RestartCause> Interrupted => _interrupted.Task;
+
+    /// <summary>The failure of the store that has interrupted the member, or null.</summary>
+    public StorageException? LaneFailure =>
+        Interrupted is { IsCompleted: true, Result: RestartCause.StoreFailed failed } ? failed.Failure : null;
 
     public ThreadLaneFactory Lanes { get; }
 
@@ -91,6 +96,17 @@ internal sealed class ServerParts
             Layout = Options.StoreLayout,
             ListReadDisk = WarmUp.NoteDiskRead,
         };
+
+    /// <summary>Only the first call counts. Any thread.</summary>
+    public void Interrupt(RestartCause why) => _interrupted.TrySetResult(why);
+
+    private void OnLaneFailed(string lane, Exception exception)
+    {
+        if (exception is StorageException { IsStoreDamage: true } failure)
+            Interrupt(new RestartCause.StoreFailed(failure));
+        else
+            MemberProcess.Crash(Logger, lane, exception);
+    }
 
     private static ApiOptions ApiOptionsOf(ServerOptions options, LoadRefusals refusals, ILogger logger) =>
         new()

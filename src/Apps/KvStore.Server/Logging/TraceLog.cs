@@ -90,6 +90,22 @@ internal sealed class TraceLog(ILogger logger) : ITraceSink
             case TraceKind.StoreLeftBehind:
                 logger.Warn("failed to remove an unused store", ("error", traceEvent.Detail));
                 break;
+            case TraceKind.WalDamaged:
+                logger.Fail(
+                    null,
+                    "the log has a damaged record, which goes after the store's next flush; check the disk",
+                    ("error", traceEvent.Detail)
+                );
+                break;
+            case TraceKind.StoreUnlisted:
+                logger.Warn(
+                    "a folder beside the store does not belong to this member; delete it unless you need it",
+                    ("path", traceEvent.Detail)
+                );
+                break;
+            case TraceKind.StoreReadFailed:
+                logger.Warn("failed to read the store; looking for damage", ("error", traceEvent.Detail));
+                break;
             case TraceKind.StoreDamaged:
                 logger.Fail(null, "the store is damaged", ("error", traceEvent.Detail));
                 break;

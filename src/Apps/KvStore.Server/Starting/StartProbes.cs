@@ -31,6 +31,7 @@ internal sealed class StartProbes(
     private WebApplication? _metrics;
     private volatile RequestDelegate? _member;
     private volatile Func<string>? _metricsPage;
+    private volatile StartupProbeGrace? _grace;
     private long _loggedAt;
 
     /// <summary>Why the member is not ready. The start sets it, and the threads of probes read it.</summary>
@@ -57,7 +58,11 @@ internal sealed class StartProbes(
     }
 
     /// <summary>Answers /metrics as a member that waits for a store. During other waits, /metrics fails.</summary>
-    public void ShowStoreless(MemberId self) => _metricsPage = () => StorelessMetrics.Of(self);
+    public void ShowStoreless(MemberId self)
+    {
+        _metricsPage = () => StorelessMetrics.Of(self);
+        _grace = new StartupProbeGrace();
+    }
 
     /// <summary>
     /// Lets the member answer on the existing metrics listener. A new listener would briefly refuse probes.
@@ -133,7 +138,8 @@ internal sealed class StartProbes(
             "/health" => (false, $$"""{"health":"false","reason":"{{escaped}}"}""" + "\n"),
             _ => (false, reason + "\n"),
         };
-        http.Response.StatusCode = isOK ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
+        var passes = _grace?.Passes(http.Request, isOK) ?? isOK;
+        http.Response.StatusCode = passes ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
         http.Response.ContentType = "text/plain; charset=utf-8";
         return http.Response.WriteAsync(text);
     }

@@ -51,7 +51,7 @@ internal sealed class TakeoverComparison(
     /// </param>
     /// <param name="stopping">Ends the comparison; the next start repeats it.</param>
     /// <returns>Whether this member matches the majority. If not, possibly the majority's store to install.</returns>
-    public async Task<(bool IsHealthy, StoreRepair? Repair)> RunAsync(bool wasRepaired, CancellationToken stopping)
+    public async Task<(bool IsHealthy, StoreFetch? Repair)> RunAsync(bool wasRepaired, CancellationToken stopping)
     {
         if (node.Status.Members.Count == 1)
         {
@@ -110,14 +110,24 @@ internal sealed class TakeoverComparison(
         }
     }
 
-    private async Task<StoreRepair?> FetchAsync(MemberId source, CancellationToken stopping)
+    private async Task<StoreFetch?> FetchAsync(MemberId source, CancellationToken stopping)
     {
         logger.Warn(
             "this member differs from a majority; fetching the store of another member",
             ("from", source.ToString())
         );
-        var repair = new StoreRepair(source, RepairCause.Takeover, gate.History);
-        return await StoreFetch.TryAsync(repair, node, network, stopping) ? repair : null;
+        var fetch = new StoreFetch(source, RepairCause.Takeover, gate.History);
+        node.Expect(fetch);
+        for (var isAsked = false; fetch.IsUnderWay; fetch.GiveUpIfStalled(node.Now))
+        {
+            await Task.Delay(DonorCalls.StagePoll, stopping);
+            if (isAsked || fetch.Stage is FetchStage.Planned or FetchStage.Failed)
+                continue;
+            isAsked = true;
+            await DonorCalls.AskAsync(fetch, network, stopping);
+        }
+
+        return fetch.Stage == FetchStage.Confirmed ? fetch : null;
     }
 
     private async Task<bool> RaiseAsync(MemberId corrupt, Difference difference)

@@ -41,7 +41,7 @@ internal sealed class TakeoverVerification
     /// <param name="wasRepaired">True if this process has replaced the member's store once already.</param>
     /// <param name="stopping">Ends the comparison.</param>
     /// <returns>A store that was fetched from another member to replace this member's, or null.</returns>
-    public async Task<StoreRepair?> RunAsync(Task ready, bool wasRepaired, CancellationToken stopping)
+    public async Task<StoreFetch?> RunAsync(Task ready, bool wasRepaired, CancellationToken stopping)
     {
         await ready;
         stopping.ThrowIfCancellationRequested();

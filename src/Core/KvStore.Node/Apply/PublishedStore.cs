@@ -99,4 +99,9 @@ internal sealed class PublishedStore(OpenStore store)
     }
 }
 
-internal sealed record OpenStore(string Path, IOrderedStore Store, MvccStore Mvcc);
+internal sealed record OpenStore(string Path, IOrderedStore Store, MvccStore Mvcc) : IScrubbedStore
+{
+    public long FileBytes => Store.Sizes.TotalBytes;
+
+    public byte[]? Scrub(byte[] position, long bytesMax) => Store.Scrub(position, bytesMax);
+}

@@ -6,6 +6,7 @@ internal sealed record BackgroundJobs(
     SnapshotReceiver Receiver,
     KvHashQueue Hashes,
     StoreCopies Copies,
-    StoreScrub Scrub,
+    StoreScrub StoreScrub,
+    LogScrub LogScrub,
     RepairIntake Repairs
 );

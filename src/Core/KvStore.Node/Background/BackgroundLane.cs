@@ -6,7 +6,8 @@ namespace KvStore.Node;
 
 /// <summary>
 /// The Background lane does slow work that may wait, in small steps. It flushes the store and reports the durable index
-/// (N-1), sends and receives snapshots, computes hashes of the key space, scrubs the store, and closes replaced stores.
+/// (N-1), sends and receives snapshots, computes hashes of the key space, scrubs the store and the log, and closes
+/// replaced stores.
 /// </summary>
 internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
 {
@@ -19,7 +20,8 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
     private readonly SnapshotReceiver _receiver;
     private readonly KvHashQueue _hashes;
     private readonly StoreCopies _copies;
-    private readonly StoreScrub _scrub;
+    private readonly StoreScrub _storeScrub;
+    private readonly LogScrub _logScrub;
     private readonly RepairIntake _repairs;
     private readonly KnownDamage _damage;
     private readonly List<(OpenStore Store, int TicksLeft)> _replaced = [];
@@ -54,7 +56,8 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
         _receiver = jobs.Receiver;
         _hashes = jobs.Hashes;
         _copies = jobs.Copies;
-        _scrub = jobs.Scrub;
+        _storeScrub = jobs.StoreScrub;
+        _logScrub = jobs.LogScrub;
         _repairs = jobs.Repairs;
         _damage = platform.Damage;
     }
@@ -68,7 +71,7 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
     public Action? BeforeAdopt { get; init; }
 
     /// <summary>The lane has no work before this time, so earlier ticks need not wake it. Any thread.</summary>
-    public Instant IdleUntil => _damage.NeedsCheck ? default : new(Volatile.Read(ref _idleUntil));
+    public Instant IdleUntil => _damage.NeedsPass ? default : new(Volatile.Read(ref _idleUntil));
 
     /// <summary>
     /// The clock of snapshot transfers, which stands still while the lane handles messages. Without hard links, a copy
@@ -88,11 +91,15 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
         _busy += handled - _now;
         _now = handled;
         _sender.Advance(TransferTime);
+        // A hash would read the bad place, which may keep this lane from the repair for many seconds.
+        if (_damage.IsConfirmed && _repairs.HoldsLog)
+            _hashes.RefuseAll();
         _hashes.Advance(_store.Mvcc);
         if (_hashes.HasWork && !_continues)
             _continues = _self!.TryPost(BackgroundMessage.Continue.Next);
         _to.Consensus.Flush();
         _to.Apply.Flush();
+        _to.Log.Flush();
         Volatile.Write(ref _idleUntil, NextTick().Ticks);
         Meter.EndBatch();
     }
@@ -165,7 +172,7 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
                 );
                 break;
             case NodeRequest.ExpectStore expect:
-                _repairs.Expect(expect.Repair, logStart: LogIndex.Max(LogMark, _reported), TransferTime);
+                _repairs.Expect(expect.Fetch, logStart: LogIndex.Max(LogMark, _reported), TransferTime);
                 break;
             case NodeRequest.CopyStore copy:
                 _copies.Make(id, copy.Copy, _store);
@@ -186,7 +193,9 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
         _sender.Tick(TransferTime, _store.Store);
         _receiver.Tick(TransferTime, _applied);
         ReportFlush();
-        _scrub.OnTick(_store, _now);
+        _storeScrub.OnTick(_store);
+        if (!_repairs.HoldsLog)
+            _logScrub.OnTick();
         CloseReplaced();
     }
 
@@ -194,10 +203,11 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
     private Instant NextTick()
     {
         var hasJob = _sender.HasWork || _receiver.HasWork || _hashes.HasWork || _flushed > _reported;
-        var hasUnsentMessages = _to.Consensus.Waiting + _to.Apply.Waiting > 0;
+        var hasUnsentMessages = _to.Consensus.Waiting + _to.Apply.Waiting + _to.Log.Waiting > 0;
         if (hasJob || _replaced.Count > 0 || hasUnsentMessages)
             return _now;
-        return _applied > _flushed && _flushDue < _scrub.Due ? _flushDue : _scrub.Due;
+        var scrubDue = _storeScrub.Due < _logScrub.Due ? _storeScrub.Due : _logScrub.Due;
+        return _applied > _flushed && _flushDue < scrubDue ? _flushDue : scrubDue;
     }
 
     private void OnApplied(BackgroundMessage.Applied applied)

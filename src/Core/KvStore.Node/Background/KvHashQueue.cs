@@ -61,13 +61,27 @@ internal sealed class KvHashQueue(NodeOptions options, IReplies<Reply> replies)
         }
         catch (StorageException)
         {
-            replies.Complete(_running.Request, Reply.Refused(_running.Request, KvStoreErrors.StoreUnreadable));
+            RefuseAsUnreadable(_running.Request);
         }
 
         EndRunning();
     }
 
+    /// <summary>Answers all requests as if their hashes had met damage.</summary>
+    public void RefuseAll()
+    {
+        foreach (var (request, _) in _waiting)
+            RefuseAsUnreadable(request);
+        _waiting.Clear();
+        if (_running is not null)
+            RefuseAsUnreadable(_running.Request);
+        EndRunning();
+    }
+
     public void Close() => EndRunning();
+
+    private void RefuseAsUnreadable(RequestId request) =>
+        replies.Complete(request, Reply.Refused(request, KvStoreErrors.StoreUnreadable));
 
     /// <summary>Returns null if the request was refused.</summary>
     private Job? Begin(RequestId request, NodeRequest.HashKv hash, MvccStore store)

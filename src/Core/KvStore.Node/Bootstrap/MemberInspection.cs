@@ -52,19 +52,37 @@ public sealed class MemberInspection
     /// Throws what a start would, and also reads all of the store and of the log. Takes no lock and little memory. If
     /// the member runs, it may remove a file meanwhile, which fails this call.
     /// </summary>
+    /// <returns>Damage in a part of the log that the member does not need, or null.</returns>
     /// <exception cref="StorageException">The data is damaged, or cannot be read.</exception>
-    public static void ReadAll(IFileSystem files, IOrderedStoreProvider stores, NodeOptions options)
+    public static StorageException? ReadAll(IFileSystem files, IOrderedStoreProvider stores, NodeOptions options)
     {
-        RunWithoutLock(files, stores, options, static log => ReadKeptEntries(log, log.FirstIndex));
+        StorageException? oldDamage = null;
+        RunWithoutLock(files, stores, options, opened =>
+            oldDamage = opened.Recovered.SkippedDamage ?? FindDamageInKept(opened.Log)
+        );
         // Read the records last and on their own, because a running member's log moves on during so long a read.
         if (StoreCatalog.Find(files, stores, options.StoreDirectory) is not { } path)
-            return;
+            return oldDamage;
         new StoreDamage(stores, path).Watch(() =>
         {
             using var store = stores.OpenForReading(path);
             if (store is not null)
                 StoreRecords.Read(store, [], []);
         });
+        return oldDamage;
+    }
+
+    private static StorageException? FindDamageInKept(WriteAheadLog log)
+    {
+        try
+        {
+            ReadKeptEntries(log, log.FirstIndex);
+            return null;
+        }
+        catch (StorageException failed) when (failed.Failure is StorageFailure.Corrupt or StorageFailure.Io)
+        {
+            return failed;
+        }
     }
 
     /// <summary>Throws if a start would find the log damaged, or find that the store does not match the log.</summary>
@@ -75,7 +93,7 @@ public sealed class MemberInspection
         IFileSystem files,
         IOrderedStoreProvider stores,
         NodeOptions options,
-        Action<WriteAheadLog> readLog
+        Action<OpenedLog> readLog
     )
     {
         var reading = options with { Wal = options.Wal with { LoadedBytesMax = ReadBytes, MayGrow = true } };
@@ -84,13 +102,28 @@ public sealed class MemberInspection
         try
         {
             new MemberInspection(files, stores, options, () => opened.Value).Run(static _ => { });
-            readLog(opened.Value.Log);
+            readLog(opened.Value);
         }
         finally
         {
             if (opened.IsValueCreated)
                 opened.Value.Log.Dispose();
         }
+    }
+
+    /// <summary>
+    /// Throws if the member cannot start. Reads all that a start needs of the store, and returns its index of keys.
+    /// Null if the member has no store yet.
+    /// </summary>
+    internal LoadedIndex? RunAsStart()
+    {
+        LoadedIndex? index = null;
+        Run(store =>
+        {
+            index = new LoadedIndex(store);
+            LoadedIndex.ReadOtherTables(store);
+        });
+        return index;
     }
 
     /// <summary>
@@ -164,7 +197,11 @@ public sealed class MemberInspection
     {
         var opened = _awaitLog();
         var log = opened.Log;
-        if (last.Index.Next < log.FirstIndex)
+        var lacksEntries = last.Index.Next < log.FirstIndex;
+        // A store that has all flushed entries is sound. Damage in the log has then cost the entries after them.
+        if (lacksEntries && last.Index >= opened.Recovered.WrittenMark && opened.Recovered.SkippedDamage is { } cause)
+            throw OpenedLog.WithAdvice(cause);
+        if (lacksEntries)
             throw damage.Of(
                 $"the store ends at entry {last.Index}, but the log starts after {log.FirstIndex.Previous}: entries are missing"
             );

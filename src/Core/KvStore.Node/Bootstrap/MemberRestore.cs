@@ -37,6 +37,12 @@ internal sealed record MemberRestore
     /// <inheritdoc cref="WalRecovery.LostEnd"/>
     public required string? LostEnd { get; init; }
 
+    /// <inheritdoc cref="WalRecovery.EndsAtDamage"/>
+    public required bool EndsAtDamage { get; init; }
+
+    /// <inheritdoc cref="WalRecovery.SkippedDamage"/>
+    public required StorageException? SkippedDamage { get; init; }
+
     public bool WasForced => Former is { HadOthers: true };
 
     public static MemberRestore Open(
@@ -53,12 +59,7 @@ internal sealed record MemberRestore
         IOrderedStore? ordered = null;
         try
         {
-            LoadedIndex? index = null;
-            new MemberInspection(platform.Files, platform.Stores, options, awaitLog).Run(read =>
-            {
-                index = new LoadedIndex(read);
-                LoadedIndex.ReadOtherTables(read);
-            });
+            var index = new MemberInspection(platform.Files, platform.Stores, options, awaitLog).RunAsStart();
             var opened = awaitLog();
             var (log, recovered) = opened;
             var catalog = BeginWriting(platform, options, log);
@@ -107,6 +108,8 @@ internal sealed record MemberRestore
                 IsNew = isNew,
                 Former = former,
                 LostEnd = recovered.LostEnd,
+                EndsAtDamage = recovered.EndsAtDamage,
+                SkippedDamage = recovered.SkippedDamage,
             };
         }
         catch

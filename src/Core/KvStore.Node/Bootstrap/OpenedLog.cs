@@ -14,7 +14,7 @@ internal sealed record OpenedLog(WriteAheadLog Log, WalRecovery Recovered)
     public static OpenedLog Read(IFileSystem files, NodeOptions options, ITraceSink trace, IDisposable? held)
     {
         // With --force-new-cluster and in a recovery, the operator accepts lost entries.
-        var wal = options.Wal with { AcceptsLostEnd = options.ForcesNewCluster };
+        var wal = options.Wal with { AcceptsLostEnd = options.ForcesNewCluster, SkipsOldDamage = true };
         try
         {
             var log = WriteAheadLog.Read(files, options.WalDirectory, wal, trace, held, out var recovered);
@@ -22,13 +22,15 @@ internal sealed record OpenedLog(WriteAheadLog Log, WalRecovery Recovered)
         }
         catch (StorageException failed) when (failed.Failure == StorageFailure.Io)
         {
-            throw new StorageException(
-                failed.Failure,
-                $"{failed.Message}; repair the disk, or {Remedies.Rejoin}",
-                failed
-            );
+            throw WithAdvice(failed);
         }
     }
+
+    /// <summary>Adds the way out to an error of the log's disk.</summary>
+    public static StorageException WithAdvice(StorageException failed) =>
+        failed.Failure == StorageFailure.Io
+            ? new StorageException(failed.Failure, $"{failed.Message}; repair the disk, or {Remedies.Rejoin}", failed)
+            : failed;
 
     /// <summary>True if the log contains this entry, which must not precede the recovered start.</summary>
     public bool Reaches(LogIndex index, Term term)

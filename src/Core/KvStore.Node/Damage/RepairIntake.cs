@@ -3,10 +3,10 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// Holds the one <see cref="StoreRepair"/> that may receive a store, and decides whether its transfer begins and goes
-/// on. Owned by the Background lane.
+/// Holds the one <see cref="StoreFetch"/> that may receive a store, and takes it through its stages. Owned by the
+/// Background lane.
 /// </summary>
-internal sealed class RepairIntake(NodeOptions options, RepairRoom room, StoreCatalog catalog)
+internal sealed class RepairIntake(NodeOptions options, RepairRoom room, StoreCatalog catalog, KnownDamage damage)
 {
     public const string Busy = "this member is busy with another transfer";
 
@@ -15,51 +15,83 @@ internal sealed class RepairIntake(NodeOptions options, RepairRoom room, StoreCa
     /// </summary>
     private const long CopyBytesPerSecondMin = 20L << 20;
 
-    private StoreRepair? _repair;
+    private StoreFetch? _fetch;
     private LogIndex _logStart;
     private Instant _beginDue;
 
     public RepairRoom Room => room;
 
-    public bool HasWork => _repair is { IsUnderWay: true };
+    public bool HasWork => _fetch is not null;
 
     /// <summary>True while the log must keep all its entries, which lasts until the new store is installed.</summary>
-    public bool HoldsLog => _repair is { Stage: not RepairStage.Failed };
+    public bool HoldsLog => _fetch is { Stage: not FetchStage.Failed };
 
-    /// <param name="repair">The repair, whose donor is about to be asked.</param>
+    /// <summary>True if the received store waits for the scrub to fail once more.</summary>
+    public bool AwaitsReading => _fetch is { Stage: FetchStage.Received };
+
+    /// <param name="fetch">The fetch, whose donor is about to be asked.</param>
     /// <param name="logStart">
     /// The log has all entries after this index, and keeps them during the repair. It may have earlier ones, too.
     /// </param>
     /// <param name="now">The time on the clock of transfers.</param>
-    public void Expect(StoreRepair repair, LogIndex logStart, Instant now)
+    public void Expect(StoreFetch fetch, LogIndex logStart, Instant now)
     {
+        RemoveIfFailed();
         var storeBytes = catalog.CurrentBytes;
-        if ((HoldsLog ? Busy : room.LackFor(storeBytes)) is { } problem)
+        if ((_fetch is null ? room.LackFor(storeBytes) : Busy) is { } problem)
         {
-            repair.GiveUp(problem);
+            fetch.Fail(problem);
             return;
         }
 
-        _repair = repair;
+        var copyTime = TimeSpan.FromSeconds(storeBytes / CopyBytesPerSecondMin);
+        if (!fetch.TryExpect(catalog.Current, copyTime))
+            return;
+        _fetch = fetch;
         _logStart = logStart;
-        _beginDue = now + options.SnapshotStallTimeout + TimeSpan.FromSeconds(storeBytes / CopyBytesPerSecondMin);
+        _beginDue = now + options.SnapshotStallTimeout + copyTime;
     }
 
-    /// <summary>The repair that waits for the store of this member, or null.</summary>
-    public StoreRepair? ExpectedFrom(MemberId member) =>
-        _repair is { Stage: RepairStage.Expected } repair && repair.Donor == member ? repair : null;
+    /// <summary>The fetch that waits for the store of this member, or null.</summary>
+    public StoreFetch? ExpectedFrom(MemberId member) =>
+        _fetch is { Stage: FetchStage.Expected } fetch && fetch.Donor == member ? fetch : null;
 
-    /// <summary>False if the repair has failed instead.</summary>
-    public bool TryBegin(StoreRepair repair, LogIndex storeEnd)
+    /// <summary>False if the fetch has failed instead.</summary>
+    public bool TryBegin(StoreFetch fetch, LogIndex storeEnd)
     {
+        Check.That(fetch == _fetch, "only the expected fetch receives a store");
         if (storeEnd < _logStart)
-            repair.GiveUp(StoreRepair.BehindLog(storeEnd));
-        return repair.TryBeginReceiving();
+            fetch.Fail(StoreFetch.BehindLog(storeEnd));
+        return fetch.TryBeginReceiving();
     }
+
+    /// <summary>Call this when the scrub has failed.</summary>
+    public void OnReadingFailed() => _fetch?.Confirm();
 
     public void Tick(Instant now)
     {
-        if (now >= _beginDue)
-            _repair?.GiveUp("it has not begun to send its store");
+        switch (_fetch?.Stage)
+        {
+            case FetchStage.Expected when now >= _beginDue:
+                _fetch.Fail("it has not begun to send its store");
+                break;
+            case FetchStage.Received when damage.Cause is null:
+                _fetch.Fail("this member's own store can be read again");
+                break;
+            case FetchStage.Receiving or FetchStage.Received when room.IsUsedUp:
+                _fetch.Fail("not enough disk space");
+                break;
+        }
+
+        RemoveIfFailed();
+    }
+
+    private void RemoveIfFailed()
+    {
+        if (_fetch is not { Stage: FetchStage.Failed } failed)
+            return;
+        _fetch = null;
+        if (failed.ReceivedPath.Length > 0)
+            catalog.Discard(failed.ReceivedPath);
     }
 }

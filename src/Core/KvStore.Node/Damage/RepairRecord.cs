@@ -6,15 +6,12 @@ using KvStore.Platform;
 namespace KvStore.Node;
 
 /// <summary>
-/// The times of a member's recent repairs. A disk that damages one store after another must be replaced, and each
-/// repair costs a peer a transfer, and this member a restart. So their number is limited. Any thread may count.
+/// The times of a member's recent repairs, for <see cref="RepairRules.RefusalToRepair"/>. Only a store that is about to
+/// be installed counts. Any thread may read the count.
 /// </summary>
 /// <remarks>The file has a line for each repair, with its Unix time in seconds. Other lines are ignored.</remarks>
 public sealed class RepairRecord(IFileSystem files, NodeOptions options, Func<DateTimeOffset> wallClock)
 {
-    /// <summary>The alert and doctor's finding DiskDamagesStores have this number, too.</summary>
-    public const int RepairsMax = 3;
-
     private const int FileBytesMax = 1024;
 
     /// <summary>The scrub may need a day to find damage, so a period has room for several repairs.</summary>
@@ -42,20 +39,6 @@ public sealed class RepairRecord(IFileSystem files, NodeOptions options, Func<Da
         }
     }
 
-    /// <summary>
-    /// Reads the file, which the operator may have removed. Returns why no repair may begin, or null.
-    /// </summary>
-    public string? Refusal()
-    {
-        Load();
-        return Count < RepairsMax
-            ? null
-            : $"this disk has needed {RepairsMax} repairs within a week; replace it, or delete {Path} to allow more";
-    }
-
-    /// <summary>
-    /// Call this before the store is installed, so that an installation that keeps failing counts, too.
-    /// </summary>
     public void Add()
     {
         _times = [.. Recent(), wallClock().ToUnixTimeSeconds()];

@@ -9,25 +9,16 @@ namespace KvStore.Node;
 /// </summary>
 /// <remarks>
 /// A usual pass pauses between its steps, and saves its position, so that a member that often restarts gets round, too.
-/// After a failed read, a quick pass begins at the start of the store, and takes a step at each tick. Either pass stays
-/// at a step that fails, and tries that step again from time to time. So the end of a pass shows that the store is
-/// sound.
+/// After a failed read, a quick pass begins at the start of the store, and takes a step at each tick. A pass stays at a
+/// step that fails, and tries that step again from time to time. So the end of a pass shows that the store is sound.
+/// The scrub rests while another store is fetched, because a bad sector may keep the lane for many seconds.
 /// </remarks>
-internal sealed class StoreScrub(NodeOptions options, IFileSystem files, KnownDamage damage, ITraceSink trace)
+internal sealed class StoreScrub(NodeOptions options, NodePlatform platform, RepairIntake repairs)
 {
     /// <summary>A position is cut to this length in its file. A shorter position only repeats some reads.</summary>
     private const int SavedBytesMax = 1024;
 
-    /// <summary>
-    /// The steps of a pass are planned for this part of the interval, by the size of the store's files. The rest is for
-    /// the data that compression hides.
-    /// </summary>
-    private const int PlannedPassesPerInterval = 4;
-
-    /// <summary>The longest pause between two steps, and the pause after a step that has failed.</summary>
-    private static readonly TimeSpan _pauseMax = TimeSpan.FromSeconds(10);
-
-    private static readonly Instant _never = new(long.MaxValue);
+    private readonly KnownDamage _damage = platform.Damage;
 
     /// <summary>Null until the saved position has been read.</summary>
     private byte[]? _position;
@@ -38,32 +29,36 @@ internal sealed class StoreScrub(NodeOptions options, IFileSystem files, KnownDa
     /// <summary>The time of the next step.</summary>
     public Instant Due => _due ?? default;
 
-    public void OnTick(OpenStore store, Instant now)
+    /// <summary>True if the scrub has read a part of the store, and could read the next one at once.</summary>
+    public bool OnTick(IScrubbedStore store)
     {
-        if (!_isQuick && damage.TryBeginCheck())
+        var now = platform.Now();
+        if (!_isQuick && _damage.TryBeginPass())
             BeginQuickPass(now);
-        _due ??= options.ScrubInterval is null ? _never : now + PauseFor(store);
-        if (now < _due)
-            return;
+        _due ??= ScrubPace.NextStep(options, store.FileBytes, now);
+        if (!repairs.AwaitsReading && (repairs.HoldsLog || now < _due))
+            return false;
         _position ??= LoadPosition(store);
         _passBegan ??= now;
         try
         {
-            _position = store.Store.Scrub(_position, options.ScrubStepBytes);
+            _position = store.Scrub(_position, options.ScrubStepBytes);
         }
         catch (StorageException failed)
         {
-            if (failed.MayBeDamage)
-                damage.Record(store.Path, failed, isOfScrub: true);
-            _due = now + _pauseMax;
-            return;
+            OnFailed(store, failed, began: now);
+            return false;
         }
 
+        var goesOn = _isQuick && _position is not null;
+        var isSaved = !_isQuick;
         if (_position is null)
-            EndPass(store, now);
+            EndPass(store, platform.Now());
         else
-            _due = _isQuick ? now : now + PauseFor(store);
-        SavePosition(store);
+            _due = _isQuick ? now : ScrubPace.NextStep(options, store.FileBytes, platform.Now());
+        if (isSaved)
+            SavePosition(store);
+        return goesOn;
     }
 
     private void BeginQuickPass(Instant now)
@@ -74,39 +69,43 @@ internal sealed class StoreScrub(NodeOptions options, IFileSystem files, KnownDa
         _due = now;
     }
 
-    private void EndPass(OpenStore store, Instant now)
+    private void OnFailed(IScrubbedStore store, StorageException failed, Instant began)
+    {
+        var now = platform.Now();
+        if (!failed.MayBeDamage)
+        {
+            _due = now + ScrubPace.PauseMax;
+            return;
+        }
+
+        _isQuick = true;
+        var failedReadings = _damage.OnScrubFailed(store.Path, failed);
+        repairs.OnReadingFailed();
+        _due = now + RepairRules.PauseBeforeReading(failedReadings, took: now - began);
+    }
+
+    private void EndPass(IScrubbedStore store, Instant now)
     {
         var began = _passBegan!.Value;
         // A read that has failed meanwhile may have met damage behind the position, so it gets a pass of its own.
-        var isCleared = damage.Cause is not null && !damage.NeedsCheck;
+        var isCleared = _damage.Cause is not null && !_damage.NeedsPass;
         if (isCleared)
-            damage.Clear();
-        trace.Emit(new TraceEvent(TraceKind.StoreScrubbed, (ulong)(now - began).Ticks, isCleared ? 1UL : 0));
+            _damage.Clear();
+        platform.Trace.Emit(new TraceEvent(TraceKind.StoreScrubbed, (ulong)(now - began).Ticks, isCleared ? 1UL : 0));
         _isQuick = false;
         _position = [];
         _passBegan = null;
-        _due = _never;
-        if (options.ScrubInterval is not { } interval)
-            return;
-        var afterPause = now + PauseFor(store);
-        _due = began + interval > afterPause ? began + interval : afterPause;
+        _due = ScrubPace.NextPass(options, store.FileBytes, began, now);
     }
 
-    private TimeSpan PauseFor(OpenStore store)
-    {
-        var steps = 1 + (store.Store.Sizes.TotalBytes / options.ScrubStepBytes);
-        var pause = options.ScrubInterval!.Value / (PlannedPassesPerInterval * steps);
-        return pause < _pauseMax ? pause : _pauseMax;
-    }
-
-    private static string PathOf(OpenStore store) => store.Path + "/scrub-position";
+    private static string PathOf(IScrubbedStore store) => store.Path + "/scrub-position";
 
     /// <summary>Any bytes are a position, so a damaged file only makes one pass incomplete.</summary>
-    private byte[] LoadPosition(OpenStore store)
+    private byte[] LoadPosition(IScrubbedStore store)
     {
         try
         {
-            using var file = files.Open(PathOf(store));
+            using var file = platform.Files.Open(PathOf(store));
             var bytes = new byte[SavedBytesMax];
             return bytes[..file.ReadAt(0, bytes)];
         }
@@ -116,11 +115,11 @@ internal sealed class StoreScrub(NodeOptions options, IFileSystem files, KnownDa
         }
     }
 
-    private void SavePosition(OpenStore store)
+    private void SavePosition(IScrubbedStore store)
     {
         try
         {
-            using var file = files.Create(PathOf(store));
+            using var file = platform.Files.Create(PathOf(store));
             file.WriteAt(0, _position.AsSpan(0, Math.Min(_position!.Length, SavedBytesMax)));
         }
         catch (StorageException)

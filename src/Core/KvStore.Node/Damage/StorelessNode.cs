@@ -8,8 +8,8 @@ namespace KvStore.Node;
 
 /// <summary>
 /// Stands in for the <see cref="KvNode"/> of a member whose store does not open, or cannot take the log's entries. It
-/// only receives a store for a <see cref="StoreRepair"/>, on a lane of its own. It neither votes nor serves, and writes
-/// neither its log nor its identity. Any thread.
+/// only scrubs that store, and receives another for a <see cref="StoreFetch"/>, on a lane of its own. It neither votes
+/// nor serves, and writes neither its log nor its identity. Any thread.
 /// </summary>
 /// <remarks>
 /// The list of members is in the store, so peers are judged by the identity file alone: by their history, their
@@ -26,10 +26,19 @@ public sealed class StorelessNode : IRepairTarget, ILaneHandler<Action>, IDispos
     private readonly StoreCatalog _catalog;
     private readonly RepairIntake _repairs;
     private readonly SnapshotReceiver _receiver;
+    private readonly FailedStore _store;
+    private readonly StoreScrub _scrub;
     private readonly ILane<Action> _lane;
     private readonly Func<Instant> _clock;
+    private bool _isScrubPosted;
 
-    private StorelessNode(NodePlatform platform, NodeOptions options, OpenedLog opened, Introduction identity)
+    private StorelessNode(
+        NodePlatform platform,
+        NodeOptions options,
+        OpenedLog opened,
+        Introduction identity,
+        StorageException? proof
+    )
     {
         _clock = platform.Now;
         (_log, var found) = opened;
@@ -47,7 +56,12 @@ public sealed class StorelessNode : IRepairTarget, ILaneHandler<Action>, IDispos
 
         _catalog = StoreCatalog.Open(platform.Files, platform.Stores, options.StoreDirectory);
         _catalog.Trace = platform.Trace;
-        _repairs = new RepairIntake(options, new RepairRoom(options, platform.Files, _catalog), _catalog);
+        platform.Damage.Attach(_catalog, platform.Trace);
+        var room = new RepairRoom(options, platform.Files, _catalog);
+        _repairs = new RepairIntake(options, room, _catalog, platform.Damage);
+        var inspection = new MemberInspection(platform.Files, platform.Stores, options, () => opened);
+        _store = new FailedStore(platform.Stores, _catalog.Current, inspection, proof);
+        _scrub = new StoreScrub(options with { ScrubInterval = null }, platform, _repairs);
         _receiver = new SnapshotReceiver(
             options,
             new SnapshotRoom(options, Self, platform.Files, new Vitals(options)),
@@ -77,15 +91,27 @@ public sealed class StorelessNode : IRepairTarget, ILaneHandler<Action>, IDispos
     public static bool MayHaveDonor(IFileSystem files, NodeOptions options) => TryReadIdentity(files, options, out _);
 
     /// <summary>Locks the log, and starts the lane. Call this only if <see cref="MayHaveDonor"/> is true.</summary>
-    public static StorelessNode Start(NodePlatform platform, NodeOptions options)
+    /// <param name="platform">Its <see cref="NodePlatform.Damage"/> must be new.</param>
+    /// <param name="options">The member's directories.</param>
+    /// <param name="failure">What has ended the member's last start or lane.</param>
+    /// <param name="decision">What <see cref="RepairRules.Decide"/> has made of it.</param>
+    public static StorelessNode Start(
+        NodePlatform platform,
+        NodeOptions options,
+        StorageException failure,
+        AfterFailure decision
+    )
     {
+        Check.That(decision is AfterFailure.Examine or AfterFailure.Fetch, "one failure makes no member storeless");
         var hasPeers = TryReadIdentity(platform.Files, options, out var identity);
         Check.That(hasPeers, "only a member with peers asks for a store");
         var held = WriteAheadLog.Hold(platform.Files, options.WalDirectory);
         var opened = OpenedLog.Read(platform.Files, options, NoTrace.Instance, held);
         try
         {
-            var node = new StorelessNode(platform, options, opened, identity!);
+            var proof = decision == AfterFailure.Fetch ? failure : null;
+            var node = new StorelessNode(platform, options, opened, identity!, proof);
+            platform.Damage.OnReadFailed(node._catalog.Current, failure);
             platform.Lanes.Start();
             return node;
         }
@@ -101,12 +127,12 @@ public sealed class StorelessNode : IRepairTarget, ILaneHandler<Action>, IDispos
         new PeerJudge(_record, _status, hasKeys: true).Judge(from, peer);
 
     /// <summary>Call this once per <see cref="NodeOptions.TickInterval"/>.</summary>
-    public void Tick() => _lane.TryPost(() => _receiver.Tick(_clock(), LogIndex.Zero));
+    public void Tick() => _lane.TryPost(OnTick);
 
-    public void Expect(StoreRepair repair)
+    public void Expect(StoreFetch fetch)
     {
-        if (!_lane.TryPost(() => BeginExpecting(repair)))
-            repair.GiveUp(RepairIntake.Busy);
+        if (!_lane.TryPost(() => BeginExpecting(fetch)))
+            fetch.Fail(RepairIntake.Busy);
     }
 
     /// <summary>Drops all frames but the parts of snapshots.</summary>
@@ -133,15 +159,27 @@ public sealed class StorelessNode : IRepairTarget, ILaneHandler<Action>, IDispos
     public void Dispose()
     {
         _receiver.Dispose();
+        _store.Dispose();
         _log.Dispose();
     }
 
-    private void BeginExpecting(StoreRepair repair)
+    private void OnTick()
     {
+        _receiver.Tick(_clock(), LogIndex.Zero);
+        if (!_isScrubPosted)
+            Scrub();
+    }
+
+    /// <summary>No client needs the disk, so the steps of the scrub do not wait for ticks.</summary>
+    private void Scrub() => _isScrubPosted = _scrub.OnTick(_store) && _lane.TryPost(Scrub);
+
+    private void BeginExpecting(StoreFetch fetch)
+    {
+        _receiver.Tick(_clock(), LogIndex.Zero);
         // Only a start with a sound store cleans up, so the stores of interrupted repairs would fill the disk.
-        if (!_repairs.HoldsLog)
+        if (!_repairs.HasWork)
             _catalog.RemoveUnadopted();
-        _repairs.Expect(repair, _logStart, _clock());
+        _repairs.Expect(fetch, _logStart, _clock());
     }
 
     private static bool TryReadIdentity(

@@ -66,6 +66,9 @@ internal sealed class LogLane(
                 case LogMessage.Trim trim:
                     OnTrimmed(isLong: trimmer.Trim(trim));
                     break;
+                case LogMessage.Damaged damaged:
+                    OnUnreadable(damaged.Failure);
+                    break;
                 case LogMessage.Tick:
                     break;
                 default:
@@ -90,6 +93,12 @@ internal sealed class LogLane(
         _consensus.Post(ConsensusMessage.Of(new ConsensusEvent.LogTrimmed(_log.FirstIndex.Previous, isLong)));
     }
 
+    private void OnUnreadable(StorageException failed)
+    {
+        trimmer.OnUnreadable(failed);
+        OnTrimmed(isLong: false);
+    }
+
     private void SendAppends(in DiskAppends request)
     {
         var append = request.First;
@@ -100,6 +109,8 @@ internal sealed class LogLane(
         {
             var bytesMax = Math.Min(request.AppendBytesMax, request.BytesMax - bytes);
             var entries = Read(append.Index.Next, request.Last, bytesMax);
+            // Raft repeats a lost append only after a pause. By then, the unreadable entries may be removed.
+            isLost = entries is null;
             if (entries is not [.., var last])
                 break;
             isLost = !_sender.Send(append with { Entries = entries });
@@ -113,9 +124,10 @@ internal sealed class LogLane(
 
     /// <summary>
     /// Reads entries for a follower. Empty if they are not located on disk yet, or were removed after raft asked for
-    /// them; raft then decides again.
+    /// them; raft then decides again. Null if they are unreadable. Only applied entries are read from the disk, so this
+    /// member does not need them.
     /// </summary>
-    private LogEntry[] Read(LogIndex from, LogIndex last, long bytesMax)
+    private LogEntry[]? Read(LogIndex from, LogIndex last, long bytesMax)
     {
         if (from < _log.FirstIndex || from > last)
             return [];
@@ -125,11 +137,10 @@ internal sealed class LogLane(
             _log.ReadSome(from, last, bytesMax, read);
             return [.. read];
         }
-        catch (StorageException damage) when (from + (ulong)read.Count <= _log.Mark)
+        catch (StorageException failed)
         {
-            trimmer.OnDamage(damage);
-            OnTrimmed(isLong: false);
-            return [];
+            OnUnreadable(failed);
+            return null;
         }
     }
 

@@ -1,3 +1,4 @@
+using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Raft;
 
@@ -41,6 +42,9 @@ internal abstract record LogMessage
 
         public required long SnapshotBytes { get; init; }
     }
+
+    /// <summary>The start or the scrub has met a damaged record.</summary>
+    public sealed record Damaged(StorageException Failure) : LogMessage;
 
     /// <summary>
     /// A timer tick. It wakes the Log lane to resend messages that the Consensus lane refused because its queue was

@@ -7,10 +7,14 @@ namespace KvStore.Node;
 /// <summary>
 /// Decides which log segments stay on disk (ADR 0060). At least half of <see cref="NodeOptions.CatchUpBytes"/> stays,
 /// unless raft has already dropped those entries. Older segments stay for members that lack them, within
-/// <see cref="DiskSpace.SpareBytes"/>. Owned by the Log lane.
+/// <see cref="DiskSpace.SpareBytes"/>. A damaged log goes as a whole, once the store has flushed its entries
+/// (DAMAGE-7). Owned by the Log lane.
 /// </summary>
 internal sealed class LogTrimmer(NodeOptions options, WriteAheadLog log, IFileSystem files, ITraceSink trace)
 {
+    /// <summary>The last entry of the segments that are to go because of damage. Null if none is known.</summary>
+    private LogIndex? _damagedUpTo;
+
     /// <summary>
     /// Records the store's flushed index in the log, and advances the log's start. True if extra entries stay for
     /// members that are behind; the caller must then trim again later.
@@ -19,6 +23,8 @@ internal sealed class LogTrimmer(NodeOptions options, WriteAheadLog log, IFileSy
     {
         var flushed = LogIndex.Max(trim.Flushed, log.Mark);
         var start = LogIndex.Max(trim.Start, log.FirstIndex.Previous);
+        if (TakeDamagedUpTo(flushed) is { } damaged)
+            start = LogIndex.Max(start, damaged);
         var spare = default(long?);
         var isLong = false;
         foreach (var cut in log.Cuts())
@@ -50,13 +56,33 @@ internal sealed class LogTrimmer(NodeOptions options, WriteAheadLog log, IFileSy
     }
 
     /// <summary>
-    /// Drops all entries that the flushed store already contains, because some of them cannot be read. Only other
-    /// members needed them.
+    /// Drops all entries that the flushed store already contains, because some entries cannot be read. Only other
+    /// members needed them. If the cause may be damage, the later entries follow after the store's next flush.
     /// </summary>
-    public void OnDamage(StorageException damage)
+    public void OnUnreadable(StorageException failed)
     {
-        GiveUp(log.Mark, damage.Message);
+        if (failed.MayBeDamage && _damagedUpTo is null)
+        {
+            trace.Emit(new TraceEvent(TraceKind.WalDamaged, Detail: failed.Message));
+            _damagedUpTo = log.LastIndex;
+            // Without room for two segments, the damaged one stays until it is full.
+            if (files.SpaceOf(options.WalDirectory).FreeBytes >= 2 * options.Wal.SegmentBytes)
+                log.EndSegment();
+        }
+
+        if (log.FirstIndex <= log.Mark)
+            GiveUp(log.Mark, failed.Message);
+        TakeDamagedUpTo(log.Mark);
         log.MarkFlushed(log.Mark, start: log.Mark);
+    }
+
+    /// <summary>The last entry of the damaged segments, once the store has flushed it. Otherwise null.</summary>
+    private LogIndex? TakeDamagedUpTo(LogIndex flushed)
+    {
+        if (_damagedUpTo is not { } last || last > flushed)
+            return null;
+        _damagedUpTo = null;
+        return last;
     }
 
     private void GiveUp(LogIndex upTo, string reason) =>

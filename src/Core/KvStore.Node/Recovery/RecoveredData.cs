@@ -81,6 +81,9 @@ public sealed class RecoveredData : IDisposable
     /// <summary>Says how the log has lost its end, and with it perhaps acknowledged writes. Otherwise null.</summary>
     public string? LostEnd => _restored.LostEnd;
 
+    /// <summary>True if the log goes on after <see cref="LostEnd"/>, but cannot be read there.</summary>
+    public bool EndsAtDamage => _restored.EndsAtDamage;
+
     public IOrderedStore Store => _restored.Store.Store;
 
     /// <summary>

@@ -183,7 +183,20 @@ public sealed class RecoverySource(IFileSystem files, NodeOptions options)
         Func<string, IOrderedStore?> open,
         IChangeObserver? changes,
         ReplayProgress? progress = null
-    ) => RecoveredData.Open(new UnwrittenFiles(files), new UnwrittenStores(open), options, changes, progress ?? new());
+    )
+    {
+        var overlay = new UnwrittenFiles(files);
+        var stores = new UnwrittenStores(open);
+        var reading = options with { Wal = options.Wal with { EndsAtDamageAfter = LastEntryIn(overlay, stores) } };
+        return RecoveredData.Open(overlay, stores, reading, changes, progress ?? new());
+    }
+
+    private LogIndex LastEntryIn(UnwrittenFiles overlay, UnwrittenStores stores)
+    {
+        var path = StoppedMember.TryFind(overlay, stores, options);
+        using var store = path is null ? null : stores.OpenForReading(path);
+        return LastEntryIn(store);
+    }
 
     private static StorageException Refusal(string fact, StorageException damage) =>
         new(StorageFailure.Corrupt, $"{fact} ({damage.Message}); {Remedies.StartAll}", damage);

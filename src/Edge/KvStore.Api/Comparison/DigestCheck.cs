@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using KvStore.Grpc.Server;
 using KvStore.Node;
 using KvStore.Primitives;
@@ -8,38 +7,40 @@ namespace KvStore.Api;
 
 /// <summary>
 /// Compares this member's digest of what it applied with each voter's, all the time (ADR 0078). It reads no data, needs
-/// no leader, and only reports: the CORRUPT alarm is left to <see cref="CorruptionCheck"/>.
+/// no leader, and only reports and records: the CORRUPT alarm is left to <see cref="CorruptionCheck"/>.
 /// </summary>
-public sealed class DigestCheck(IKvNode node, MemberComparison comparison, TimeProvider time, ILogger logger)
+public sealed class DigestCheck(
+    IKvNode node,
+    MemberComparison comparison,
+    PeerAgreements agreements,
+    TimeProvider time,
+    ILogger logger
+)
 {
     /// <summary>
     /// The time between comparisons. It is short enough for a scrape and the alert to follow within a minute.
     /// </summary>
     private static readonly TimeSpan _interval = TimeSpan.FromSeconds(5);
 
-    private volatile ImmutableDictionary<MemberId, DigestVerdict> _verdicts = [];
+    /// <summary>The first comparisons come sooner, because a member gives no store before it is compared.</summary>
+    private static readonly TimeSpan _firstInterval = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>
-    /// True if the voters whose digests differ from this member's are at least half of those compared.
-    /// </summary>
-    public bool LacksMajority
-    {
-        get
-        {
-            var verdicts = _verdicts;
-            var differing = verdicts.Values.Count(static verdict => verdict.Differs);
-            var agreeingWithSelf = 1 + verdicts.Count - differing;
-            return differing >= agreeingWithSelf;
-        }
-    }
+    /// <summary>The voters whose difference this process has logged.</summary>
+    private readonly HashSet<MemberId> _logged = [];
+
+    public PeerAgreements Agreements => agreements;
 
     public async Task RunAsync(CancellationToken stopping)
     {
-        using var timer = new PeriodicTimer(_interval, time);
+        using var timer = new PeriodicTimer(_firstInterval, time);
         try
         {
             while (await timer.WaitForNextTickAsync(stopping).ConfigureAwait(false))
+            {
                 await CheckAsync(stopping).ConfigureAwait(false);
+                if (timer.Period < _interval)
+                    timer.Period = 2 * timer.Period < _interval ? 2 * timer.Period : _interval;
+            }
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
         {
@@ -50,41 +51,45 @@ public sealed class DigestCheck(IKvNode node, MemberComparison comparison, TimeP
     public void WriteTo(PrometheusText text)
     {
         text.Family(MetricTable.PeerDataDiffers);
-        foreach (var (voter, verdict) in _verdicts.OrderBy(static entry => entry.Key.Value))
-            text.Sample($"Remote=\"{voter}\"", verdict.Differs ? 1 : 0);
+        foreach (var voter in ComparableVoters().OrderBy(static voter => voter.Value))
+        {
+            if (agreements.Verdicts.TryGetValue(voter, out var verdict))
+                text.Sample($"Remote=\"{voter}\"", verdict.Differs ? 1 : 0);
+        }
     }
 
     /// <summary>Compares once. A voter that cannot be compared now keeps its last verdict.</summary>
     internal async Task CheckAsync(CancellationToken stopping)
     {
-        var asked = node
-            .Status.Members.Where(member => !member.IsLearner && comparison.HasDigest(member.Id))
-            .ToDictionary(static member => member.Id, member => comparison.CompareDigestsAsync(member.Id, stopping));
-        _verdicts = _verdicts.RemoveRange(_verdicts.Keys.Except(asked.Keys));
+        var asked = ComparableVoters()
+            .ToDictionary(static voter => voter, voter => comparison.DigestOfAsync(voter, stopping));
         foreach (var (voter, answer) in asked)
         {
-            if (await answer.ConfigureAwait(false) is { } verdict)
-                Record(voter, verdict);
+            var theirs = await answer.ConfigureAwait(false);
+            if (DigestVerdict.Of(node.Applied.Digest, theirs) is not { } verdict)
+                continue;
+            agreements.Record(voter, verdict, node.Status.RemovedMembers);
+            LogChange(voter, agreements.Verdicts[voter]);
         }
     }
 
-    private void Record(MemberId voter, DigestVerdict verdict)
+    private IEnumerable<MemberId> ComparableVoters() =>
+        node
+            .Status.Members.Where(member => !member.IsLearner && comparison.HasDigest(member.Id))
+            .Select(static member => member.Id);
+
+    private void LogChange(MemberId voter, DigestVerdict verdict)
     {
-        var last = _verdicts.GetValueOrDefault(voter);
-        // With a lagging member, the common entry may be from before the difference began.
-        if (!verdict.Differs && verdict.Index < last.Index)
-            return;
-        _verdicts = _verdicts.SetItem(voter, verdict);
         var peer = ("remote-peer-id", voter.ToString());
         var index = ("index", verdict.Index.Value);
-        if (verdict.Differs && !last.Differs)
+        if (verdict.Differs && _logged.Add(voter))
             logger.Fail(
                 "this member and a peer have different data; `kvctl doctor` says which one to replace",
                 peer,
                 index
             );
         // A restart of the digest may end the difference although the data still differs.
-        if (!verdict.Differs && last.Differs)
+        if (!verdict.Differs && _logged.Remove(voter))
             logger.Warn(
                 "the digests of this member and a peer match again; "
                     + "unless one of the two was replaced, confirm with `kvctl doctor --hash` that their data does",
@@ -93,6 +98,3 @@ public sealed class DigestCheck(IKvNode node, MemberComparison comparison, TimeP
             );
     }
 }
-
-/// <summary>Whether two members' digests differ at the latest entry for which both have one.</summary>
-public readonly record struct DigestVerdict(LogIndex Index, bool Differs);

@@ -176,30 +176,8 @@ public sealed class MemberComparison(
     internal bool HasDigest(MemberId member) =>
         member != node.Status.Self && peers.FeaturesOf(member).HasFlag(PeerFeatures.Digests);
 
-    /// <summary>Null if the peer does not answer, or the two digests have no entry in common.</summary>
-    internal async Task<DigestVerdict?> CompareDigestsAsync(MemberId peer, CancellationToken stopping)
-    {
-        if (peers.ConnectedFor(peer) is null)
-            return null;
-        var theirs = await CallAsync(
-                peer,
-                StateAnswers.DigestMethod,
-                new StateDigest(),
-                StateDigest.Parser,
-                _timeoutMin,
-                stopping
-            )
-            .ConfigureAwait(false);
-        if (theirs is null)
-            return null;
-        foreach (var own in node.Applied.Digest.Reverse())
-        {
-            if (theirs.Checksums.TryGetValue(own.Index.Value, out var checksum))
-                return new DigestVerdict(own.Index, Differs: checksum != own.Checksum);
-        }
-
-        return null;
-    }
+    internal Task<IReadOnlyList<DigestPoint>> DigestOfAsync(MemberId peer, CancellationToken stopping) =>
+        DigestCall.AskAsync(peers, peer, stopping);
 
     /// <summary>Tells a member without a vote that its data differs. False if that failed.</summary>
     internal async Task<bool> NotifyDiffersAsync(MemberId learner, CancellationToken stopping) =>

@@ -117,6 +117,8 @@ internal sealed class DirectoryExport(Invocation call, ExportWriter writer)
             gaps.Add($"the keys that are listed as lost ({Rows.Number(_lostKeys)})");
         if (data.FirstSkipped is { } first)
             gaps.Add($"the writes from entry {first} of the log on, whose keys have older values");
+        if (data.EndsAtDamage)
+            gaps.Add("the writes after the damage in the log");
         return gaps.Count == 0 ? null : string.Join(", and ", gaps);
     }
 

@@ -41,8 +41,8 @@ internal sealed class IncomingSnapshot(MemberId from, SnapshotPart.Manifest mani
 
     public IOrderedStore Store { get; } = store;
 
-    /// <summary>The repair that has asked for this snapshot, or null if the snapshot is for raft.</summary>
-    public StoreRepair? Repair { get; init; }
+    /// <summary>The fetch of a repair that has asked for this snapshot, or null if the snapshot is for raft.</summary>
+    public StoreFetch? Fetch { get; init; }
 
     public ulong Next { get; private set; }
 

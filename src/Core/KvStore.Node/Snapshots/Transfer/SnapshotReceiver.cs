@@ -57,9 +57,10 @@ internal sealed class SnapshotReceiver(
         catch (StorageException failed)
         {
             // Only the incoming store is affected, so the leader may try again.
+            repairs.ExpectedFrom(from)?.Fail(failed.Message);
             if (_incoming is null)
                 trace.Emit(new TraceEvent(TraceKind.SnapshotReceiveFinished, Detail: failed.Message));
-            Abandon(failed.Message, isSpoiledByDisk: failed.MayBeDamage);
+            Abandon(failed.Message);
             Refuse(from, part.Id, CatchUpProblem.Refused);
         }
     }
@@ -68,14 +69,14 @@ internal sealed class SnapshotReceiver(
     {
         room.Tick(now, applied);
         repairs.Tick(now);
-        if (_incoming is { Repair: not null } && repairs.Room.IsUsedUp)
-            Abandon("not enough disk space");
+        if (_incoming is { Fetch: { Stage: FetchStage.Failed } failed })
+            Abandon(failed.Problem);
         if (_incoming is not { } incoming || !IsStalled(incoming, now))
             return;
         // Abandon a stalled snapshot before the resume timeout if it is for a repair, which can ask another member, or
         // if the log of another leader has made it needless.
         if (
-            incoming.Repair is not null
+            incoming.Fetch is not null
             || incoming.Snapshot.Index <= applied
             || now >= incoming.LastProgress + options.SnapshotResumeTimeout
         )
@@ -106,23 +107,27 @@ internal sealed class SnapshotReceiver(
 
     private void OnManifest(MemberId from, SnapshotPart.Manifest manifest, bool hasStore, LogIndex applied, Instant now)
     {
-        var repair = repairs.ExpectedFrom(from);
-        if (_complete == (from, manifest.Id) || (manifest.Snapshot.Index <= applied && repair is null))
+        var fetch = repairs.ExpectedFrom(from);
+        var current =
+            _incoming is { } incoming && (incoming.From, incoming.Id) == (from, manifest.Id) ? incoming : null;
+        // A repair may need a store that is older than the member's, also when the donor repeats its manifest.
+        var isForRepair = fetch is not null || current?.Fetch is not null;
+        if (_complete == (from, manifest.Id) || (manifest.Snapshot.Index <= applied && !isForRepair))
         {
             sender.Send(from, new SnapshotPart.Complete(manifest.Id));
             return;
         }
 
-        if (_incoming is { } current && (current.From, current.Id) == (from, manifest.Id))
+        if (current is not null)
         {
             sender.Send(from, new SnapshotPart.Received(manifest.Id, current.Next));
             return;
         }
 
         var isBusy = _incoming is not null && !_incoming.IsSupersededBy(from, manifest) && !IsStalled(_incoming, now);
-        if (isBusy || (repair is null && !hasStore))
+        if (isBusy || (fetch is null && !hasStore))
         {
-            repair?.GiveUp(RepairIntake.Busy);
+            fetch?.Fail(RepairIntake.Busy);
             sender.Send(from, new SnapshotPart.Refused(manifest.Id));
             return;
         }
@@ -135,15 +140,15 @@ internal sealed class SnapshotReceiver(
         }
 
         var (path, store) = catalog.BeginStore();
-        _incoming = new IncomingSnapshot(from, manifest, path, store) { LastProgress = now, Repair = repair };
+        _incoming = new IncomingSnapshot(from, manifest, path, store) { LastProgress = now, Fetch = fetch };
         trace.Emit(new TraceEvent(TraceKind.SnapshotReceiveStarted, from.Value, manifest.Snapshot.Index.Value));
-        if (repair is null || repairs.TryBegin(repair, manifest.Snapshot.Index))
+        if (fetch is null || repairs.TryBegin(fetch, manifest.Snapshot.Index))
         {
             sender.Send(from, new SnapshotPart.Received(manifest.Id, 0));
             return;
         }
 
-        Abandon(repair.Problem);
+        Abandon(fetch.Problem);
         sender.Send(from, new SnapshotPart.Refused(manifest.Id));
     }
 
@@ -164,6 +169,7 @@ internal sealed class SnapshotReceiver(
         if (chunk.Sequence == incoming.Next)
         {
             incoming.LastProgress = now;
+            incoming.Fetch?.OnProgress();
             if (!incoming.TryWrite(chunk))
             {
                 Abandon("the checksum of the records does not match, or they are malformed");
@@ -184,11 +190,11 @@ internal sealed class SnapshotReceiver(
 
     private void Finish(IncomingSnapshot incoming, MvccStore? present)
     {
-        var repair = incoming.Repair;
+        var fetch = incoming.Fetch;
         // A repair may take an older store, because the log has the later entries.
-        using var view = repair is null ? present!.OpenView() : null;
+        using var view = fetch is null ? present!.OpenView() : null;
         var isComplete = incoming.TryFinish(view?.Current ?? Revision.Zero);
-        if (!isComplete || repair?.IsOfOtherHistory(incoming.Store) == true)
+        if (!isComplete || fetch?.IsOfOtherHistory(incoming.Store) == true)
         {
             Abandon(isComplete ? "the store belongs to another history" : "the data does not match the manifest");
             Refuse(incoming.From, incoming.Id, CatchUpProblem.Damaged);
@@ -206,7 +212,7 @@ internal sealed class SnapshotReceiver(
                 Detail: ""
             )
         );
-        if (repair is null)
+        if (fetch is null)
         {
             _offered.Add(incoming.Path, incoming.Store);
             var arrived = new ConsensusEvent.SnapshotArrived(
@@ -220,7 +226,8 @@ internal sealed class SnapshotReceiver(
         else
         {
             incoming.Store.Dispose();
-            repair.OnReceived(incoming.Path);
+            if (!fetch.TryFinishReceiving(incoming.Path))
+                catalog.Discard(incoming.Path);
         }
 
         sender.Send(incoming.From, new SnapshotPart.Complete(incoming.Id));
@@ -237,7 +244,7 @@ internal sealed class SnapshotReceiver(
                 : new SnapshotPart.Refused(id)
         );
 
-    private void Abandon(string reason, bool isSpoiledByDisk = false)
+    private void Abandon(string reason)
     {
         if (_incoming is not { } incoming)
             return;
@@ -245,7 +252,7 @@ internal sealed class SnapshotReceiver(
         incoming.Dispose();
         incoming.Store.Dispose();
         catalog.Discard(incoming.Path);
-        incoming.Repair?.Fail(reason, isSpoiledByDisk);
+        incoming.Fetch?.Fail(reason);
         trace.Emit(
             new TraceEvent(
                 TraceKind.SnapshotReceiveFinished,

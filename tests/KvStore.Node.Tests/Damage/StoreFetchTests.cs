@@ -9,7 +9,7 @@ using static KvStore.Node.Tests.DamageScene;
 namespace KvStore.Node.Tests;
 
 /// <summary>DAMAGE-3. The seeds of DamageFaults add crashes, and members without a store.</summary>
-public sealed class StoreRepairTests
+public sealed class StoreFetchTests
 {
     private readonly DamageScene _scene = new(members: 3, WithShortLog);
 
@@ -18,7 +18,6 @@ public sealed class StoreRepairTests
     [Fact]
     public void Repair_WithoutALeader_GivesASoundStore_AndKeepsTheTermAndTheOldStore()
     {
-        DamageValue(Patient, key: 7);
         var damaged = Patient.Node!.StorePath;
         var term = Patient.Status.Term;
         _scene.Cluster.Members[2].Kill();
@@ -48,7 +47,7 @@ public sealed class StoreRepairTests
     [Fact]
     public void Repair_ThatHasFailed_NoLongerHoldsTheLog()
     {
-        var repair = new StoreRepair(_scene.Donor.Id, RepairCause.Damage, history: 0);
+        var repair = new StoreFetch(_scene.Donor.Id, RepairCause.Damage, history: 0);
         Patient.Node!.Expect(repair);
         _scene.Write("later", count: 300);
         var removals = Count(Patient, TraceKind.WalPrefixRemoved);
@@ -93,7 +92,7 @@ public sealed class StoreRepairTests
 
         var repair = _scene.Fetch();
 
-        (repair.Stage, repair.IsSpoiledByDisk).Should().Be((RepairStage.Failed, false));
+        repair.Stage.Should().Be(FetchStage.Failed);
 
         _scene.Donor.IsAlive.Should().BeTrue();
         _scene.Donor.Node!.Damage.Should().NotBeNull();
@@ -102,15 +101,58 @@ public sealed class StoreRepairTests
     }
 
     [Fact]
-    public void Store_ThatTheOwnDiskCannotWrite_IsBlamedOnThatDisk()
+    public void Store_ThatIsNamedLikeALeftoverFolder_DoesNotMixWithIt()
     {
-        Patient.StoreOptions.BeforeCall = static call =>
-        {
-            if (call == StoreCall.Write)
-                throw new StorageException(StorageFailure.Io, "input/output error");
-        };
+        var leftover = _scene.Options.StoreDirectory + "/db-1";
+        Patient.Disk.CreateDirectory(leftover);
+        Patient.Stores.AddLeftover(leftover, "mleftover"u8);
 
-        _scene.Fetch().IsSpoiledByDisk.Should().BeTrue();
+        _scene.Install(_scene.Fetch());
+
+        Patient.Stores.Contains(Patient.Node!.StorePath, "mleftover"u8).Should().BeFalse();
+        Patient.Stores.Contains(leftover, "mleftover"u8).Should().BeTrue("the folder may be somebody's data");
+        Patient.Traced.Should().Contain(traced => traced.Kind == TraceKind.StoreUnlisted && traced.Detail == leftover);
+    }
+
+    [Fact]
+    public void Snapshot_ThatIsNamedLikeALeftoverFolder_DoesNotMixWithIt()
+    {
+        var leftover = _scene.Options.StoreDirectory + "/db-1";
+        Patient.Kill();
+        Patient.Disk.CreateDirectory(leftover);
+        Patient.Stores.AddLeftover(leftover, "mleftover"u8);
+        _scene.Write("later", count: 300);
+
+        Patient.Start();
+        _scene.Cluster.UntilConverged();
+
+        Count(Patient, TraceKind.SnapshotInstalled).Should().Be(1);
+        Patient.Stores.Contains(Patient.Node!.StorePath, "mleftover"u8).Should().BeFalse();
+    }
+
+    /// <summary>The donor repeats its manifest while the lane waits for the disk.</summary>
+    [Fact]
+    public void Manifest_ThatArrivesTwice_DoesNotEndTheTransfer()
+    {
+        var repair = _scene.Ask();
+        Patient.Process.Hang(TimeSpan.FromSeconds(11), "background");
+
+        _scene.Cluster.Until(() => repair.Stage is FetchStage.Confirmed or FetchStage.Failed, "the end of the fetch");
+
+        repair.Problem.Should().BeEmpty();
+    }
+
+    [Fact]
+    public void Store_ThatASnapshotHasReplacedMeanwhile_IsNotReplacedAgain()
+    {
+        var repair = _scene.Fetch();
+        Patient.Kill();
+        var catalog = StoreCatalog.Open(Patient.Disk, Patient.Stores, _scene.Options.StoreDirectory);
+        catalog.Adopt(catalog.Begin());
+
+        repair.TryInstall(Patient.Disk, Patient.Stores, _scene.Options, out _).Should().BeFalse();
+
+        repair.Problem.Should().Be("a snapshot has replaced the store meanwhile");
     }
 
     [Fact]
@@ -171,23 +213,6 @@ public sealed class StoreRepairTests
         _scene.Write("last", count: 30);
 
         _scene.Cluster.Until(() => !Patient.Stores.Has(second), "the removal of the damaged store");
-    }
-
-    [Fact]
-    public void Repairs_BeyondThreeInAWeek_AreRefused_UntilTheWeekIsOverOrTheRecordIsGone()
-    {
-        RepairRecord On(int day) => new(Patient.Disk, _scene.Options, () => DateTimeOffset.UnixEpoch.AddDays(day));
-        for (var day = 0; day < RepairRecord.RepairsMax; day++)
-        {
-            var record = On(day);
-            record.Refusal().Should().BeNull();
-            record.Add();
-        }
-
-        On(6).Refusal().Should().Contain(On(6).Path);
-        On(7).Refusal().Should().BeNull();
-        Patient.Disk.Delete(On(3).Path);
-        On(3).Refusal().Should().BeNull();
     }
 
     private static NodeOptions WithShortLog(NodeOptions options) =>

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using KvStore.Node;
 using KvStore.PeerTransport;
 using KvStore.Platform;
@@ -9,38 +8,45 @@ using KvStore.RocksDb;
 namespace KvStore.Server;
 
 /// <summary>
-/// Fetches a store for a member that cannot run with its own (DAMAGE-3). Such a member has no list of members. Its
-/// donors are the peers that dial it, and those that the members in --initial-cluster list.
+/// Hosts the <see cref="StorelessNode"/> of a member that cannot run with its store (DAMAGE-3). Such a member has no
+/// list of members. Its donors are the peers that dial it, and those that the members in --initial-cluster list.
 /// </summary>
-internal sealed class StorelessRepair(ServerParts parts, StorageException damage)
+/// <param name="parts">New parts, which this object disposes.</param>
+/// <param name="failure">What has ended the member's last start or lane.</param>
+/// <param name="decision">What <see cref="RepairRules.Decide"/> has made of it.</param>
+internal sealed class StorelessMember(ServerParts parts, StorageException failure, AfterFailure decision)
 {
     private const string Waiting = "the store is damaged; fetching the store of a peer";
 
-    /// <summary>
-    /// How long the member keeps asking before it refuses to start. That is enough for the peers to start after a cut
-    /// of power. Later, the supervisor's restarts repeat the attempt, and the operator sees the refusal.
-    /// </summary>
-    private static readonly TimeSpan _askingMax = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan _surveyPause = TimeSpan.FromMilliseconds(500);
 
-    private static readonly TimeSpan _roundPause = TimeSpan.FromMilliseconds(500);
-
-    /// <summary>Returns a repair that has received its store. The peer and metrics ports must be bound.</summary>
+    /// <summary>Returns the fetch to install, or null if the member's own store can be read again.</summary>
     /// <exception cref="StorageException">No peer has sent a store. The member's data is unchanged.</exception>
-    public async Task<StoreRepair> RunAsync(CancellationToken stop)
+    public async Task<StoreFetch?> RunAsync(CancellationToken stop)
     {
-        if (parts.Repairs.Refusal() is { } refusal)
-            throw Refuse(refusal);
-        parts.Logger.Fail(null, Waiting, ("error", damage.Message));
-        await parts.Probes.StartAsync(Waiting);
-        var fetching = FetchAsync(stop);
-        await parts.Probes.DuringAsync(fetching);
-        return await fetching;
+        using var auth = parts.Auth;
+        using var calls = parts.Calls;
+        using var sockets = parts.Sockets;
+        await using var probes = parts.Probes;
+        KvServer.BindPorts(parts);
+        DataDirectories.Pin(parts);
+        parts.Logger.Fail(null, Waiting, ("error", failure.Message));
+        await probes.StartAsync(Waiting);
+        var repairing = RepairAsync(stop);
+        await probes.DuringAsync(repairing);
+        return await repairing switch
+        {
+            RepairStep.Install install => install.Fetch,
+            RepairStep.GiveUp giveUp => throw Refuse(giveUp.Problem),
+            _ => null,
+        };
     }
 
-    private async Task<StoreRepair> FetchAsync(CancellationToken stop)
+    private async Task<RepairStep> RepairAsync(CancellationToken stop)
     {
         var lateNetwork = new LatePeerNetwork();
-        using var node = StorelessNode.Start(PlatformWith(lateNetwork), NodeSetup.Options(parts));
+        var options = NodeSetup.Options(parts);
+        using var node = StorelessNode.Start(PlatformWith(lateNetwork), options, failure, decision);
         parts.Probes.ShowStoreless(node.Self);
         using var lanes = parts.Lanes;
         using var ticks = new TickPump(parts.Clock, parts.Options.HeartbeatInterval, _ => node.Tick());
@@ -56,7 +62,10 @@ internal sealed class StorelessRepair(ServerParts parts, StorageException damage
         var dialling = DialListedPeersAsync(node, network, ending.Token);
         try
         {
-            return await AskUntilRefusedAsync(node, gate, network, stop);
+            var driver = new RepairDriver(node, parts.Damage, parts.Repairs, () => node.History);
+            var agreements = new PeerAgreements(new AgreementFile(parts.Files, options));
+            IEnumerable<KnownPeer> ListPeers() => gate.Donors.Select(static donor => new KnownPeer(donor));
+            return await new RepairJob(parts, driver, network, agreements, ListPeers).RunAsync(stop);
         }
         finally
         {
@@ -64,29 +73,6 @@ internal sealed class StorelessRepair(ServerParts parts, StorageException damage
             await dialling.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             await Listeners.StopAsync(listener);
         }
-    }
-
-    private async Task<StoreRepair> AskUntilRefusedAsync(
-        StorelessNode node,
-        StorelessGate gate,
-        PeerNetwork network,
-        CancellationToken stop
-    )
-    {
-        var started = Stopwatch.GetTimestamp();
-        var lastProblem = "no peer has connected";
-        while (Stopwatch.GetElapsedTime(started) < _askingMax)
-        {
-            await Task.Delay(_roundPause, stop);
-            var repairs = gate.Donors.Select(donor => new StoreRepair(donor, RepairCause.Damage, node.History));
-            var (repair, problem) = await DamageRepair.AskEachAsync(repairs, node, network, parts, stop);
-            if (repair is not null)
-                return repair;
-            if (problem.Length > 0)
-                lastProblem = problem;
-        }
-
-        throw Refuse(lastProblem);
     }
 
     /// <summary>Peers that cannot dial this member connect only after this member has dialled them.</summary>
@@ -103,7 +89,7 @@ internal sealed class StorelessRepair(ServerParts parts, StorageException damage
                 network.SetPeer(new MemberId(listed.Id), listed.PeerUrls);
             if (newest is not null)
                 return;
-            await Task.Delay(_roundPause, ending);
+            await Task.Delay(_surveyPause, ending);
         }
     }
 
@@ -112,6 +98,7 @@ internal sealed class StorelessRepair(ServerParts parts, StorageException damage
         {
             Files = parts.Files,
             Stores = new RocksOrderedStoreProvider(parts.Store),
+            Damage = parts.Damage,
             Network = network,
             Lanes = parts.Lanes,
             Replies = parts.Calls,
@@ -121,7 +108,7 @@ internal sealed class StorelessRepair(ServerParts parts, StorageException damage
         };
 
     private StorageException Refuse(string problem) =>
-        new(StorageFailure.Corrupt, $"{damage.Message}; no peer has sent a store ({problem})", damage)
+        new(StorageFailure.Corrupt, $"{failure.Message}; no peer has sent a store ({problem})", failure)
         {
             IsStoreDamage = true,
         };

@@ -1,0 +1,40 @@
+using KvStore.Grpc;
+using KvStore.Node;
+using KvStore.PeerTransport;
+
+namespace KvStore.Server;
+
+/// <summary>The peer call with which a <see cref="StoreFetch"/> asks its <see cref="Donor"/>, on both sides.</summary>
+internal static class DonorCalls
+{
+    /// <summary>The time between two looks at the stage of a fetch.</summary>
+    public static readonly TimeSpan StagePoll = TimeSpan.FromMilliseconds(100);
+
+    private const string SendMethod = "send-store";
+
+    /// <summary>The donor answers the call at once, and sends its store afterwards.</summary>
+    private static readonly TimeSpan _callTimeout = TimeSpan.FromSeconds(10);
+
+    public static void AnswerPeers(RunningMember member)
+    {
+        var donor = new Donor(member.Node, member.Services.Digests.Agreements);
+        member.Peers.Network.Handle(SendMethod, (from, _, _) =>
+            donor.TrySend(from) is { } refusal
+                ? throw new GrpcException(StatusCode.FailedPrecondition, refusal)
+                : ValueTask.FromResult(ReadOnlyMemory<byte>.Empty)
+        );
+    }
+
+    /// <summary>Lets the fetch fail unless its donor accepts.</summary>
+    public static async Task AskAsync(StoreFetch fetch, PeerNetwork network, CancellationToken stopping)
+    {
+        try
+        {
+            await network.CallAsync(fetch.Donor, SendMethod, default, _callTimeout, stopping);
+        }
+        catch (GrpcException refused)
+        {
+            fetch.Fail(refused.Status.Message);
+        }
+    }
+}

@@ -1,0 +1,102 @@
+using KvStore.Api;
+using KvStore.Node;
+using KvStore.PeerTransport;
+using KvStore.Platform;
+
+namespace KvStore.Server;
+
+/// <summary>Carries out the steps of a <see cref="RepairDriver"/>, for a running member or a storeless one.</summary>
+/// <param name="parts">The parts of the server.</param>
+/// <param name="driver">Decides each step.</param>
+/// <param name="network">Reaches the peers.</param>
+/// <param name="agreements">The member's last comparisons with the voters.</param>
+/// <param name="peers">Lists the other members, as far as this member knows them.</param>
+internal sealed class RepairJob(
+    ServerParts parts,
+    RepairDriver driver,
+    PeerNetwork network,
+    PeerAgreements agreements,
+    Func<IEnumerable<KnownPeer>> peers
+)
+{
+    private string NoRepairNow =>
+        driver.IsStoreless
+            ? "cannot repair the damaged store now; this member keeps trying"
+            : "cannot repair the damaged store now; this member serves what it can read, and keeps trying";
+
+    /// <summary>
+    /// The job of a member that votes and serves meanwhile, and goes on doing so if no peer can help.
+    /// </summary>
+    public static RepairJob Of(ServerParts parts, RunningMember member)
+    {
+        IEnumerable<KnownPeer> ListPeers()
+        {
+            var status = member.Node.Status;
+            var others = status.Members.Where(peer => peer.Id != status.Self);
+            return others.Select(peer => new KnownPeer(peer.Id, peer.IsLearner, IsLeader: peer.Id == status.Leader));
+        }
+
+        var driver = new RepairDriver(member.Node, parts.Damage, parts.Repairs, () => member.Gate.History);
+        return new RepairJob(parts, driver, member.Peers.Network, member.Services.Digests.Agreements, ListPeers);
+    }
+
+    /// <summary>Sleeps while the store is sound. Returns when another store must be installed.</summary>
+    public async Task<StoreFetch> WatchAsync(CancellationToken stopping)
+    {
+        while (true)
+        {
+            var confirmed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            parts.Damage.OnConfirmed = () => confirmed.TrySetResult();
+            if (await RunAsync(stopping) is RepairStep.Install install)
+                return install.Fetch;
+            await confirmed.Task.WaitAsync(stopping);
+        }
+    }
+
+    /// <summary>Returns the first step that the caller must carry out: Keep, Install or GiveUp.</summary>
+    public async Task<RepairStep> RunAsync(CancellationToken stopping)
+    {
+        while (true)
+        {
+            var step = driver.Next(parts.Clock.Now);
+            switch (step)
+            {
+                case RepairStep.Wait:
+                    await Task.Delay(DonorCalls.StagePoll, stopping);
+                    break;
+                case RepairStep.Survey:
+                    driver.OnSurveyed(await Task.WhenAll(peers().Select(peer => FactsOfAsync(peer, stopping))));
+                    break;
+                case RepairStep.Ask ask:
+                    var donor = ("from", ask.Fetch.Donor.ToString());
+                    parts.Logger.Info("asking a peer for its store, to replace the damaged one", donor);
+                    await DonorCalls.AskAsync(ask.Fetch, network, stopping);
+                    break;
+                case RepairStep.Report report:
+                    parts.Logger.Fail(null, NoRepairNow, ("reason", report.Problem));
+                    break;
+                default:
+                    return step;
+            }
+        }
+    }
+
+    private async Task<DonorFacts> FactsOfAsync(KnownPeer peer, CancellationToken stopping)
+    {
+        var features = network.FeaturesOf(peer.Id);
+        var calls = new ServerPeerCalls(network);
+        var digest = features.HasFlag(PeerFeatures.Digests) ? await DigestCall.AskAsync(calls, peer.Id, stopping) : [];
+        return new DonorFacts(peer.Id)
+        {
+            IsConnected = network.ConnectedFor(peer.Id) is not null,
+            Agreement = agreements.With(peer.Id),
+            ChecksItself = features.HasFlag(PeerFeatures.ComparedDonors),
+            Digest = digest,
+            IsLearner = peer.IsLearner,
+            IsLeader = peer.IsLeader,
+        };
+    }
+}
+
+/// <summary>Another member. A storeless member knows only its ID.</summary>
+internal readonly record struct KnownPeer(Primitives.MemberId Id, bool IsLearner = false, bool IsLeader = false);

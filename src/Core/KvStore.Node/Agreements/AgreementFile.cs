@@ -1,0 +1,98 @@
+using System.Buffers.Binary;
+using System.Collections.Immutable;
+using KvStore.Platform;
+using KvStore.Primitives;
+
+namespace KvStore.Node;
+
+/// <summary>
+/// Stores the <see cref="PeerAgreements"/>. A failure stops nothing: without the file, no voter counts as compared.
+/// Older releases ignore it.
+/// </summary>
+/// <remarks>
+/// Each voter has a record of its ID (8 bytes), the verdict's index (8), and 1 if it differs or else 0 (1). The CRC-32C
+/// of the records follows (4). Numbers are little-endian.
+/// </remarks>
+public sealed class AgreementFile(IFileSystem files, NodeOptions options)
+{
+    private const int RecordBytes = 17;
+    private const int SumBytes = 4;
+
+    /// <summary>A cluster has a few voters, so a longer file is damaged.</summary>
+    private const int FileBytesMax = 64 << 10;
+
+    public string Path { get; } = options.StoreDirectory + "/agreements";
+
+    /// <summary>Empty if the file is missing, unreadable or damaged.</summary>
+    internal ImmutableDictionary<MemberId, DigestVerdict> Read()
+    {
+        try
+        {
+            if (!files.Exists(Path))
+                return [];
+            using var file = files.OpenForReading(Path);
+            var bytes = new byte[Math.Min(file.Length, FileBytesMax)];
+            return Decode(bytes.AsSpan(0, file.ReadAt(0, bytes)));
+        }
+        catch (StorageException)
+        {
+            return [];
+        }
+    }
+
+    /// <summary>
+    /// Removes the old file first. An agreement that no longer holds must not stay, even if the disk is full.
+    /// </summary>
+    internal bool TryWrite(ImmutableDictionary<MemberId, DigestVerdict> verdicts)
+    {
+        try
+        {
+            using (var file = files.Create(Path))
+            {
+                file.WriteAt(0, Encode(verdicts));
+                file.Sync();
+            }
+
+            files.SyncDirectory(options.StoreDirectory);
+            return true;
+        }
+        catch (StorageException)
+        {
+            return false;
+        }
+    }
+
+    private static byte[] Encode(ImmutableDictionary<MemberId, DigestVerdict> verdicts)
+    {
+        var bytes = new byte[(verdicts.Count * RecordBytes) + SumBytes];
+        var rest = bytes.AsSpan();
+        foreach (var (voter, verdict) in verdicts)
+        {
+            BinaryPrimitives.WriteUInt64LittleEndian(rest, voter.Value);
+            BinaryPrimitives.WriteUInt64LittleEndian(rest[8..], verdict.Index.Value);
+            rest[16] = verdict.Differs ? (byte)1 : (byte)0;
+            rest = rest[RecordBytes..];
+        }
+
+        BinaryPrimitives.WriteUInt32LittleEndian(rest, Crc32C.Of(bytes.AsSpan(..^SumBytes)));
+        return bytes;
+    }
+
+    private static ImmutableDictionary<MemberId, DigestVerdict> Decode(ReadOnlySpan<byte> bytes)
+    {
+        ImmutableDictionary<MemberId, DigestVerdict> verdicts = [];
+        if (bytes.Length % RecordBytes != SumBytes)
+            return verdicts;
+        var records = bytes[..^SumBytes];
+        if (Crc32C.Of(records) != BinaryPrimitives.ReadUInt32LittleEndian(bytes[^SumBytes..]))
+            return verdicts;
+        for (; !records.IsEmpty; records = records[RecordBytes..])
+        {
+            var voter = new MemberId(BinaryPrimitives.ReadUInt64LittleEndian(records));
+            var index = new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(records[8..]));
+            verdicts = verdicts.SetItem(voter, new DigestVerdict(index, Differs: records[16] != 0));
+        }
+
+        return verdicts;
+    }
+}

@@ -1,0 +1,24 @@
+using KvStore.Primitives;
+using KvStore.StateMachine;
+
+namespace KvStore.Node;
+
+/// <summary>What a member that needs a store knows of a peer.</summary>
+public sealed record DonorFacts(MemberId Id)
+{
+    public required bool IsConnected { get; init; }
+
+    /// <summary>The last comparison of the peer's data with that of the member that asks.</summary>
+    public required Agreement Agreement { get; init; }
+
+    /// <summary>True if the peer's release follows <see cref="RepairRules.RefusalToGive"/>.</summary>
+    public required bool ChecksItself { get; init; }
+
+    /// <summary>The peer's digest now. Empty if it has none, or does not answer.</summary>
+    public required IReadOnlyList<DigestPoint> Digest { get; init; }
+
+    /// <summary>False also if the member that asks has no list of members.</summary>
+    public bool IsLearner { get; init; }
+
+    public bool IsLeader { get; init; }
+}

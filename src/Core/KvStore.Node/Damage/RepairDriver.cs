@@ -1,0 +1,170 @@
+using KvStore.Platform;
+using KvStore.Primitives;
+
+namespace KvStore.Node;
+
+/// <summary>
+/// Takes a member from a suspected store to a sound one, by the <see cref="RepairRules"/>. It asks the peers in rounds,
+/// each with a <see cref="StoreFetch"/>. Its host calls <see cref="Next"/> about ten times a second, and carries the
+/// steps out. One thread at a time.
+/// </summary>
+/// <remarks>
+/// <code>
+///             damage is confirmed              OnSurveyed            a fetch is confirmed
+/// Watching ─────────────────────► Surveying ─────────────► Asking ───────────────────────► Ended
+///     ▲                                                      │
+///     └────────────── no peer has helped: a pause ───────────┘
+/// </code>
+/// </remarks>
+/// <param name="target">Receives the store.</param>
+/// <param name="damage">What the target knows of its store.</param>
+/// <param name="record">The recent repairs.</param>
+/// <param name="history">Returns the ID of this member's history, or 0 if it knows none.</param>
+public sealed class RepairDriver(IRepairTarget target, KnownDamage damage, RepairRecord record, Func<ulong> history)
+{
+    private readonly Queue<MemberId> _donors = new();
+    private readonly List<string> _problems = [];
+    private Stage _stage;
+    private StoreFetch? _fetch;
+    private bool _isDonorAsked;
+    private Instant? _firstRound;
+    private Instant _nextRound;
+    private TimeSpan _pause;
+    private string _lastProblem = "";
+
+    private enum Stage
+    {
+        Watching = 0,
+        Surveying,
+        Asking,
+        Ended,
+    }
+
+    /// <summary>True if the member neither votes nor serves during the repair.</summary>
+    public bool IsStoreless => target is StorelessNode;
+
+    public RepairStep Next(Instant now)
+    {
+        Check.That(_stage != Stage.Ended, "a driver takes no step after its last one");
+        Check.That(_fetch is null || _stage == Stage.Asking, "a store is fetched only within a round");
+        return _stage switch
+        {
+            Stage.Watching => Watch(now),
+            Stage.Surveying => RepairStep.Survey.Peers,
+            _ => _fetch is null ? BeginFetch(now) : Follow(_fetch, now),
+        };
+    }
+
+    /// <summary>Call this after the step <see cref="RepairStep.Survey"/>.</summary>
+    public void OnSurveyed(IReadOnlyList<DonorFacts> peers)
+    {
+        Check.That(_stage == Stage.Surveying, "the peers are surveyed once for each round");
+        Check.That(_donors.Count == 0 && _problems.Count == 0, "a round begins with nothing of the last one");
+        _stage = Stage.Asking;
+        if (peers.Count == 0)
+            _problems.Add(
+                IsStoreless ? "no peer has connected" : $"there is no other member; {Remedies.SaveReadableKeys}"
+            );
+        foreach (var peer in RepairRules.InOrderOfAsking(peers))
+        {
+            if (RepairRules.RefusalToAsk(peer, peers) is { } refusal)
+                _problems.Add($"member {peer.Id}: {refusal}");
+            else
+                _donors.Enqueue(peer.Id);
+        }
+    }
+
+    private RepairStep Watch(Instant now)
+    {
+        if (damage.Cause is null)
+        {
+            _firstRound = null;
+            _pause = TimeSpan.Zero;
+            _lastProblem = "";
+            return RepairStep.Keep.OwnStore;
+        }
+
+        if (!damage.IsConfirmed || (_firstRound is not null && now < _nextRound))
+            return RepairStep.Wait.Briefly;
+        _firstRound ??= now;
+        // The operator may have removed the record.
+        record.Load();
+        if (RepairRules.RefusalToRepair(record.Count, record.Path) is { } refusal)
+        {
+            _problems.Add(refusal);
+            return EndRound(now);
+        }
+
+        _stage = Stage.Surveying;
+        return RepairStep.Survey.Peers;
+    }
+
+    private RepairStep BeginFetch(Instant now)
+    {
+        if (!damage.IsConfirmed || !_donors.TryDequeue(out var donor))
+            return EndRound(now);
+        _fetch = new StoreFetch(donor, RepairCause.Damage, history());
+        _isDonorAsked = false;
+        target.Expect(_fetch);
+        return RepairStep.Wait.Briefly;
+    }
+
+    private RepairStep Follow(StoreFetch fetch, Instant now)
+    {
+        fetch.GiveUpIfStalled(now);
+        switch (fetch.Stage)
+        {
+            // A leader's snapshot may have overtaken the call. The donor's consent is needed all the same.
+            case not (FetchStage.Planned or FetchStage.Failed) when !_isDonorAsked:
+                _isDonorAsked = true;
+                return new RepairStep.Ask(fetch);
+            case FetchStage.Confirmed:
+                return Finish(fetch);
+            case FetchStage.Failed:
+                _problems.Add($"member {fetch.Donor}: {fetch.Problem}");
+                _fetch = null;
+                return BeginFetch(now);
+            default:
+                return RepairStep.Wait.Briefly;
+        }
+    }
+
+    /// <summary>Counts the repair first, so that an installation that keeps failing counts, too.</summary>
+    private RepairStep Finish(StoreFetch fetch)
+    {
+        try
+        {
+            record.Add();
+        }
+        catch (StorageException failed)
+        {
+            fetch.Fail(failed.Message);
+            return RepairStep.Wait.Briefly;
+        }
+
+        _stage = Stage.Ended;
+        return new RepairStep.Install(fetch);
+    }
+
+    private RepairStep EndRound(Instant now)
+    {
+        Check.That(_firstRound is not null, "a round begins only after damage is confirmed");
+        var problem = string.Join("; ", _problems);
+        _problems.Clear();
+        _donors.Clear();
+        _stage = Stage.Watching;
+        _pause = RepairRules.PauseAfterRound(_pause, IsStoreless);
+        _nextRound = now + _pause;
+        if (!damage.IsConfirmed)
+            return RepairStep.Wait.Briefly;
+        if (RepairRules.GivesUp(IsStoreless, asked: now - _firstRound.Value))
+        {
+            _stage = Stage.Ended;
+            return new RepairStep.GiveUp(problem);
+        }
+
+        var isNew = problem != _lastProblem;
+        _lastProblem = problem;
+        return isNew ? new RepairStep.Report(problem) : RepairStep.Wait.Briefly;
+    }
+}

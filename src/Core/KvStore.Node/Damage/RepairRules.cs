@@ -1,0 +1,183 @@
+using System.Linq;
+using KvStore.Platform;
+
+namespace KvStore.Node;
+
+/// <summary>
+/// Decides when a member's store is replaced, and by whose (DAMAGE.md). The server and the simulator only carry these
+/// decisions out. Pure.
+/// </summary>
+public static class RepairRules
+{
+    /// <summary>
+    /// A disk that damages one store after another must be replaced. The alert and doctor's finding DiskDamagesStores
+    /// have this number, too.
+    /// </summary>
+    public const int RepairsPerWeekMax = 3;
+
+    private const string DataMayBeWrong = "its data may be wrong";
+
+    /// <summary>A slow sector may keep the Background lane for at most about a sixth of its time.</summary>
+    private const int PausePerFailedRead = 5;
+
+    /// <summary>A member that has served for this long has got past the failures of its earlier starts.</summary>
+    private static readonly TimeSpan _soundRun = TimeSpan.FromMinutes(1);
+
+    /// <summary>
+    /// How long a storeless member keeps asking. That is enough for the peers to start after a cut of power. Later, the
+    /// supervisor's restarts repeat the attempt, and the operator sees the refusal.
+    /// </summary>
+    private static readonly TimeSpan _storelessAskingMax = TimeSpan.FromSeconds(30);
+
+    // What counts as damage
+
+    /// <summary>
+    /// Any error may pass, so a failed read is only a suspicion. The store is damaged when the scrub, which reads the
+    /// disk again, has failed after it.
+    /// </summary>
+    /// <param name="failedReadings">The failures of the scrub since the suspicion arose.</param>
+    public static bool IsDamaged(int failedReadings) => failedReadings > 0;
+
+    /// <summary>
+    /// True if a received store must wait until the scrub has failed once more. An error may have passed during the
+    /// transfer. The disk has then just written and read another store, so a further failure is the old store's own.
+    /// </summary>
+    public static bool NeedsLastReading(RepairCause cause) => cause == RepairCause.Damage;
+
+    /// <summary>The pause before the scrub tries a place again that it could not read.</summary>
+    /// <param name="failedReadings">As in <see cref="IsDamaged"/>.</param>
+    /// <param name="took">How long the failed read has taken.</param>
+    public static TimeSpan PauseBeforeReading(int failedReadings, TimeSpan took)
+    {
+        const int SecondsMax = 10;
+        if (!IsDamaged(failedReadings))
+            return TimeSpan.Zero;
+        var pause = TimeSpan.FromSeconds(Math.Min(failedReadings, SecondsMax));
+        return pause + (PausePerFailedRead * took);
+    }
+
+    // What follows a failed lane or start
+
+    /// <summary>The number of earlier failures that count against a member which has failed again.</summary>
+    /// <param name="failures">The failures of this process since it last replaced its store.</param>
+    /// <param name="served">How long the member has run after its last start. Zero if that start has failed.</param>
+    public static int FailuresInARow(int failures, TimeSpan served) => served < _soundRun ? failures : 0;
+
+    /// <param name="failure">What has ended the start or the lane.</param>
+    /// <param name="earlierFailures">The result of <see cref="FailuresInARow"/>.</param>
+    /// <param name="mayHaveDonor">The result of <see cref="StorelessNode.MayHaveDonor"/>.</param>
+    public static AfterFailure Decide(StorageException failure, int earlierFailures, bool mayHaveDonor)
+    {
+        if (!failure.IsStoreDamage)
+            return AfterFailure.Exit;
+        if (earlierFailures == 0)
+            return AfterFailure.StartAgain;
+        if (!mayHaveDonor)
+            return AfterFailure.Exit;
+        if (earlierFailures == 1)
+            return AfterFailure.Examine;
+        // All of the store could be read. Wrong content shows only when it is used, but other errors are the disk's.
+        return earlierFailures == 2 && failure.Failure == StorageFailure.Corrupt
+            ? AfterFailure.Fetch
+            : AfterFailure.Exit;
+    }
+
+    // Who may give a store, and in which order
+
+    /// <summary>Why this member must not send its store to a peer that asks for it, or null.</summary>
+    public static string? RefusalToGive(OwnStoreFacts own)
+    {
+        if (own.IsFenced)
+            return "it is fenced";
+        if (own.IsDamaged)
+            return "its store is damaged, too";
+        if (own.IsSuspected)
+            return DataMayBeWrong;
+        // A voter that waits for a store cannot be compared. Without this, two damaged members could wait for ever.
+        var voters = own.OtherVoters.Where(static voter => voter.Agreement != Agreement.Unknown || !voter.HasAsked);
+        return RefusalByTally([.. voters.Select(static voter => voter.Agreement)], ownVotes: own.IsVoter ? 1 : 0);
+    }
+
+    /// <summary>Why this member must not ask a peer for its store, or null.</summary>
+    /// <param name="donor">One of <paramref name="peers"/>.</param>
+    /// <param name="peers">All peers that this member knows.</param>
+    public static string? RefusalToAsk(DonorFacts donor, IReadOnlyList<DonorFacts> peers)
+    {
+        if (donor.Agreement == Agreement.Differs)
+            return "its data was seen to differ from this member's";
+        if (!donor.IsConnected)
+            return "it is not connected";
+        if (donor.ChecksItself)
+            return null;
+        // An older release gives its store before it has compared it, so the member that asks must do that.
+        var witnesses = peers
+            .Where(peer => peer != donor)
+            .Select(peer => DigestVerdict.Of(donor.Digest, peer.Digest)?.Agreement ?? Agreement.Unknown)
+            .Append(donor.Agreement)
+            .Where(static agreement => agreement != Agreement.Unknown)
+            .ToList();
+        return witnesses.Count == 0
+            ? "its release does not check its data, and no other member can be compared with it"
+            : RefusalByTally(witnesses, ownVotes: 1);
+    }
+
+    /// <summary>Followers come first, because the leader has the most work, and learners are often far away.</summary>
+    public static IEnumerable<DonorFacts> InOrderOfAsking(IEnumerable<DonorFacts> peers) =>
+        peers.OrderBy(static peer => peer.IsLearner).ThenBy(static peer => peer.IsLeader);
+
+    // When to try again, and when to stop trying
+
+    /// <summary>Why no repair may begin, or null.</summary>
+    /// <param name="recentRepairs">The stores that repairs have replaced in the last week.</param>
+    /// <param name="record">The path of the file that counts them.</param>
+    public static string? RefusalToRepair(int recentRepairs, string record) =>
+        recentRepairs < RepairsPerWeekMax
+            ? null
+            : $"this disk has needed {RepairsPerWeekMax} repairs within a week; replace it, or delete {record} to allow more";
+
+    /// <summary>
+    /// The pause after a round in which no peer has helped. It begins short, because a peer may only be starting. It
+    /// grows, because each round may cost every peer a transfer of its store.
+    /// </summary>
+    /// <param name="lastPause">Zero after the first round.</param>
+    /// <param name="isStoreless">True if the member does not serve meanwhile.</param>
+    public static TimeSpan PauseAfterRound(TimeSpan lastPause, bool isStoreless)
+    {
+        var longest = isStoreless ? TimeSpan.FromSeconds(2) : TimeSpan.FromMinutes(10);
+        if (lastPause == TimeSpan.Zero)
+            return TimeSpan.FromMilliseconds(250);
+        return 2 * lastPause < longest ? 2 * lastPause : longest;
+    }
+
+    /// <summary>A member that still serves never stops trying.</summary>
+    public static bool GivesUp(bool isStoreless, TimeSpan asked) => isStoreless && asked >= _storelessAskingMax;
+
+    /// <summary>
+    /// A copy of data that differs could give that data a majority. So the members that agree with a donor must
+    /// outnumber the rest, even if all that are not compared yet should differ.
+    /// </summary>
+    private static string? RefusalByTally(List<Agreement> others, int ownVotes)
+    {
+        var agreeing = ownVotes + others.Count(static agreement => agreement == Agreement.Agrees);
+        var differing = others.Count(static agreement => agreement == Agreement.Differs);
+        var unknown = others.Count(static agreement => agreement == Agreement.Unknown);
+        if (differing + unknown == 0 || agreeing > differing + unknown)
+            return null;
+        return differing > 0 ? DataMayBeWrong : "its data has not been compared with that of the other members yet";
+    }
+}
+
+/// <summary>What a process does after its start, or one of its lanes, has failed.</summary>
+public enum AfterFailure
+{
+    Exit = 0,
+
+    /// <summary>Starts the member again with its own store, and scrubs that store.</summary>
+    StartAgain,
+
+    /// <summary>Reads all of the store as a <see cref="StorelessNode"/>, and fetches another if that fails.</summary>
+    Examine,
+
+    /// <summary>Fetches another store as a <see cref="StorelessNode"/>. The failed starts are the evidence.</summary>
+    Fetch,
+}

@@ -1,0 +1,159 @@
+using KvStore.Platform;
+using KvStore.Primitives;
+using KvStore.StateMachine;
+
+namespace KvStore.Node.Tests;
+
+public sealed class RepairRulesTests
+{
+    private const string MayBeWrong = "its data may be wrong";
+    private const string NotCompared = "its data has not been compared with that of the other members yet";
+    private const string NoWitness = "its release does not check its data, and no other member can be compared with it";
+
+    private static readonly OwnStoreFacts _sound = new()
+    {
+        IsFenced = false,
+        IsDamaged = false,
+        IsSuspected = false,
+        IsVoter = true,
+        OtherVoters = [],
+    };
+
+    [Theory]
+    [InlineData(StorageFailure.Io, 0, true, AfterFailure.StartAgain)]
+    [InlineData(StorageFailure.Corrupt, 0, true, AfterFailure.StartAgain)]
+    [InlineData(StorageFailure.Io, 0, false, AfterFailure.StartAgain)]
+    [InlineData(StorageFailure.Io, 1, true, AfterFailure.Examine)]
+    [InlineData(StorageFailure.Corrupt, 1, true, AfterFailure.Examine)]
+    [InlineData(StorageFailure.Corrupt, 1, false, AfterFailure.Exit)]
+    [InlineData(StorageFailure.Io, 2, true, AfterFailure.Exit)]
+    [InlineData(StorageFailure.Corrupt, 2, true, AfterFailure.Fetch)]
+    [InlineData(StorageFailure.Corrupt, 3, true, AfterFailure.Exit)]
+    public void FailureOfTheStore_IsTriedAgain_BeforeAPeerIsAsked(
+        StorageFailure kind,
+        int earlier,
+        bool mayHaveDonor,
+        AfterFailure next
+    )
+    {
+        var failure = new StorageException(kind, "failed") { IsStoreDamage = true };
+
+        RepairRules.Decide(failure, earlier, mayHaveDonor).Should().Be(next);
+    }
+
+    [Fact]
+    public void FailureOfTheLog_EndsTheProcess() =>
+        RepairRules
+            .Decide(new StorageException("failed"), earlierFailures: 0, mayHaveDonor: true)
+            .Should()
+            .Be(AfterFailure.Exit);
+
+    [Fact]
+    public void Failures_WithALongRunOrANewStoreBetweenThem_DoNotAddUp()
+    {
+        var failure = new StorageException("failed") { IsStoreDamage = true };
+        var failures = new FailedStarts();
+        AfterFailure Fail(int servedSeconds) =>
+            failures.Add(failure, TimeSpan.FromSeconds(servedSeconds), mayHaveDonor: true);
+
+        AfterFailure[] decisions = [Fail(0), Fail(3600), Fail(1)];
+        failures.OnFetched();
+
+        decisions.Should().Equal(AfterFailure.StartAgain, AfterFailure.StartAgain, AfterFailure.Examine);
+        Fail(0).Should().Be(AfterFailure.StartAgain);
+    }
+
+    [Fact]
+    public void Donor_ThatIsFencedDamagedOrSuspected_Refuses()
+    {
+        RepairRules.RefusalToGive(_sound).Should().BeNull();
+        RepairRules.RefusalToGive(_sound with { IsFenced = true }).Should().Be("it is fenced");
+        RepairRules.RefusalToGive(_sound with { IsDamaged = true }).Should().Be("its store is damaged, too");
+        RepairRules.RefusalToGive(_sound with { IsSuspected = true }).Should().Be(MayBeWrong);
+    }
+
+    /// <summary>
+    /// Each letter is another voter, which agrees (a), differs (d) or is not compared (u). A capital letter has asked
+    /// for a store.
+    /// </summary>
+    [Theory]
+    [InlineData("Aa", true, null)]
+    [InlineData("Au", true, null)]
+    [InlineData("Ad", true, null)]
+    [InlineData("Ua", true, null)]
+    [InlineData("UU", true, null)]
+    [InlineData("U", true, null)]
+    [InlineData("Uu", true, NotCompared)]
+    [InlineData("Ud", true, MayBeWrong)]
+    [InlineData("DD", true, MayBeWrong)]
+    [InlineData("DU", true, MayBeWrong)]
+    [InlineData("Uauu", true, NotCompared)]
+    [InlineData("Aauu", true, null)]
+    [InlineData("Addd", true, MayBeWrong)]
+    [InlineData("U", false, null)]
+    [InlineData("Aau", false, null)]
+    [InlineData("Da", false, MayBeWrong)]
+    public void Donor_Gives_OnlyIfThoseThatAgreeOutnumberTheRest(string voters, bool isVoter, string? refusal)
+    {
+        var others = voters.Select(static letter => (AgreementOf(char.ToLowerInvariant(letter)), char.IsUpper(letter)));
+
+        RepairRules.RefusalToGive(_sound with { IsVoter = isVoter, OtherVoters = [.. others] }).Should().Be(refusal);
+    }
+
+    /// <summary>The donor's digest is 1. Each digit is the digest of another peer, or 0 if it has none.</summary>
+    [Theory]
+    [InlineData(true, 'u', "", null)]
+    [InlineData(true, 'd', "1", "its data was seen to differ from this member's")]
+    [InlineData(false, 'd', "1", "its data was seen to differ from this member's")]
+    [InlineData(false, 'a', "", null)]
+    [InlineData(false, 'a', "2", null)]
+    [InlineData(false, 'a', "222", MayBeWrong)]
+    [InlineData(false, 'u', "", NoWitness)]
+    [InlineData(false, 'u', "0", NoWitness)]
+    [InlineData(false, 'u', "1", null)]
+    [InlineData(false, 'u', "2", MayBeWrong)]
+    public void Peer_OfAnOlderRelease_IsAskedOnlyWithAWitness(
+        bool checksItself,
+        char agreement,
+        string digests,
+        string? refusal
+    )
+    {
+        var donor = Peer(1, digest: 1) with { ChecksItself = checksItself, Agreement = AgreementOf(agreement) };
+        var others = digests.Select(static (digit, i) => Peer(2 + i, (uint)(digit - '0')));
+
+        RepairRules.RefusalToAsk(donor, [donor, .. others]).Should().Be(refusal);
+    }
+
+    [Fact]
+    public void Peer_ThatIsNotConnected_IsNotAsked() =>
+        RepairRules
+            .RefusalToAsk(Peer(1, digest: 1) with { IsConnected = false }, [])
+            .Should()
+            .Be("it is not connected");
+
+    [Fact]
+    public void Followers_AreAskedBeforeTheLeader_AndLearnersLast()
+    {
+        DonorFacts[] peers = [Peer(1, 1) with { IsLearner = true }, Peer(2, 1) with { IsLeader = true }, Peer(3, 1)];
+
+        RepairRules.InOrderOfAsking(peers).Should().Equal(Enumerable.Reverse(peers));
+    }
+
+    private static Agreement AgreementOf(char letter) =>
+        letter switch
+        {
+            'a' => Agreement.Agrees,
+            'd' => Agreement.Differs,
+            _ => Agreement.Unknown,
+        };
+
+    private static DonorFacts Peer(int id, uint digest) =>
+        new(new MemberId((ulong)id))
+        {
+            IsConnected = true,
+            Agreement = Agreement.Unknown,
+            ChecksItself = true,
+            Digest = digest == 0 ? [] : [new DigestPoint(new LogIndex(8), digest)],
+        };
+}
