@@ -53,6 +53,7 @@ public sealed class StoreSpaceTests : IDisposable
         await DeleteAsync(member, values: 20);
 
         await member.UntilLoggedAsync("failed to remove compacted values");
+        await member.UntilLoggedAsync("the store is damaged");
         member.Process.Errors.Should().MatchRegex($"the store is damaged.*{values.Name}");
         await Kvctl.At(member.Endpoint).SucceedAsync("put", "key", "value");
     }

@@ -12,7 +12,7 @@ namespace KvStore.Server.Tests;
 public sealed class UnreadableStoreTests
 {
     private const string Reason = "the log cannot be applied to the damaged store";
-    private const string Remedy = "kvctl member recover";
+    private const string Remedy = "put the file back from a complete copy";
 
     [Theory]
     [InlineData("stderr", "info")]
@@ -62,7 +62,7 @@ public sealed class UnreadableStoreTests
             .Should()
             .ContainSingle(line => line.Contains(Remedy, StringComparison.Ordinal))
             .Which.Should()
-            .Contain(".sst");
+            .ContainAll(".sst", "kvctl member recover");
         if (outputs != "stderr")
             (await File.ReadAllTextAsync(log)).Should().ContainAll(Reason, Remedy);
     }
