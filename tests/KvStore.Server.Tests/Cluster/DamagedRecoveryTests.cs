@@ -143,6 +143,24 @@ public sealed class DamagedRecoveryTests : IDisposable
     }
 
     [Fact]
+    public async Task Export_OfADirectoryWhoseLogIsDamaged_HasTheEarlierWrites_AndFails()
+    {
+        await StartAsync();
+        await PutAsync("earlier");
+        var damaged = await PutAsync("damaged");
+        await PutAsync("later");
+        await PutAsync("last");
+        await _member.KillAsync();
+        Flip(Directory.GetFiles(Data + "/member/wal", "*.wal").Single(), damaged.Span[100..124]);
+
+        var export = await Kvctl.Plain.RunAsync("export", "--data-dir", Data);
+
+        export.ExitCode.Should().Be(1);
+        export.Errors.Should().ContainAll("keys exported: 1,", "the unreadable end of the log");
+        export.Output.Should().Contain("earlier");
+    }
+
+    [Fact]
     public async Task DamagedCompactedValue_CostsNothing_NotEvenTheHistory()
     {
         await StartWithoutTheLogsBeginningAsync();

@@ -16,7 +16,10 @@ namespace KvStore.Ctl;
 internal sealed class DirectoryExport(Invocation call, ExportWriter writer)
 {
     private readonly OsFileSystem _files = new();
-    private readonly NodeOptions _given = LocalMember.GivenDirectories(call);
+    private readonly NodeOptions _given =
+        call.Value(DataDirectory.Flag).Length > 0
+            ? LocalMember.GivenDirectories(call)
+            : throw CtlException.BadArguments("--data-dir needs the name of a directory");
     private long _lostKeys;
 
     /// <summary>What the export lacks because of damage, or null.</summary>
@@ -25,8 +28,6 @@ internal sealed class DirectoryExport(Invocation call, ExportWriter writer)
     /// <summary>Writes the keys of the request's range, and returns their revision.</summary>
     public long Run(RangeRequest request)
     {
-        if (call.Value(DataDirectory.Flag).Length == 0)
-            throw CtlException.BadArguments("--data-dir needs the name of a directory");
         try
         {
             using var locks = TryHold();
@@ -85,7 +86,7 @@ internal sealed class DirectoryExport(Invocation call, ExportWriter writer)
         if (data.Damage is { } damage)
             Warn($"the store is damaged: {damage}");
         if (data.LostEnd is { } cut)
-            Warn($"{cut}; the export lacks any writes that were there");
+            Warn(cut);
 
         var leases = keys.LeaseSeconds();
         keys.Read(
@@ -119,6 +120,8 @@ internal sealed class DirectoryExport(Invocation call, ExportWriter writer)
             gaps.Add($"the writes from entry {first} of the log on, whose keys have older values");
         if (data.EndsAtDamage)
             gaps.Add("the writes after the damage in the log");
+        if (data.LostEnd is not null)
+            gaps.Add("any writes in the unreadable end of the log");
         return gaps.Count == 0 ? null : string.Join(", and ", gaps);
     }
 
