@@ -92,7 +92,8 @@ public sealed partial class DocumentTests
             .Select(folder => Path.Combine(Checkout.Root, folder))
             .Where(Directory.Exists)
             .SelectMany(static folder => Directory.EnumerateFiles(folder, "*.md", SearchOption.AllDirectories))
-            .Concat(Directory.EnumerateFiles(Checkout.Root, "*.md"));
+            .Concat(Directory.EnumerateFiles(Checkout.Root, "*.md"))
+            .Append(Path.Combine(Checkout.Root, "tests/README.md"));
 
     private static IEnumerable<string> Links(string text) =>
         LinkPattern()
