@@ -18,7 +18,8 @@ umask 077
 mkdir -p "$folder"
 cd "$folder"
 
-new_key() { openssl ecparam -name prime256v1 -genkey -noout -out "$1" 2>/dev/null; }
+# genpkey writes PKCS#8, the only form that Java's clients read.
+new_key() { openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -pkeyopt ec_param_enc:named_curve -out "$1" 2>/dev/null; }
 
 # $1 = name, $2 = extended key usage, $3 = subject alternative names ("" for none)
 issue() {

@@ -32,7 +32,7 @@ data:
 {{- $data := $old.data -}}
 {{- if ne $recipe (dig "metadata" "annotations" "kvstore/recipe" "" $old) -}}
 {{- $made := genSignedCert $subject.commonName ($subject.addresses | default list) ($subject.names | default list) 3650 $ca -}}
-{{- $data = dict "ca.crt" (b64enc $ca.Cert) "tls.crt" (b64enc $made.Cert) "tls.key" (b64enc $made.Key) -}}
+{{- $data = dict "ca.crt" (b64enc $ca.Cert) "tls.crt" (b64enc $made.Cert) "tls.key" (include "kvstore.pkcs8" $made.Key | b64enc) -}}
 {{- end }}
 ---
 apiVersion: v1
@@ -71,7 +71,7 @@ spec:
   # Renewed before the alert CertificateExpires would fire. Members read the new files without a restart.
   duration: 8760h
   renewBefore: 1440h
-  privateKey: {algorithm: ECDSA, size: 256}
+  privateKey: {algorithm: ECDSA, size: 256, encoding: PKCS8}
   {{- if $subject.names }}
   dnsNames: {{ toJson $subject.names }}
   ipAddresses: {{ toJson $subject.addresses }}

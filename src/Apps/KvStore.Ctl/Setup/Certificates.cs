@@ -37,7 +37,7 @@ internal static class Certificates
             now + life,
             NewSerial()
         );
-        return (Pem(made), key.ExportECPrivateKeyPem() + "\n");
+        return (Pem(made), Pem(key));
     }
 
     /// <summary>
@@ -74,8 +74,11 @@ internal static class Certificates
             : X509SignatureGenerator.CreateForRSA(rsa!, RSASignaturePadding.Pkcs1);
         var end = EndOf(authority) < now + life ? EndOf(authority) : now + life;
         using var made = request.Create(authority.SubjectName, signer, now - _clockErrorMax, end, NewSerial());
-        return (Pem(made), key.ExportECPrivateKeyPem() + "\n");
+        return (Pem(made), Pem(key));
     }
+
+    /// <summary>The key as PKCS#8, the only form that Java's clients read.</summary>
+    private static string Pem(ECDsa key) => key.ExportPkcs8PrivateKeyPem() + "\n";
 
     /// <summary>Parses one or more certificates. Errors name `file`.</summary>
     public static X509Certificate2Collection Parse(string pem, string file)

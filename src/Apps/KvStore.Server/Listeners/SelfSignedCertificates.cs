@@ -63,7 +63,7 @@ internal static class SelfSignedCertificates
         var folder = Path.GetDirectoryName(files.Certificate)!;
         new OsFileSystem().CreateDirectory(Path.GetDirectoryName(folder)!);
         OsFileSystem.PrepareDataDirectory(folder);
-        Write(files.Key, key.ExportECPrivateKeyPem());
+        Write(files.Key, key.ExportPkcs8PrivateKeyPem());
         Write(files.Certificate, certificate.ExportCertificatePem());
         logger.Info(
             "created a self-signed certificate",
