@@ -24,7 +24,7 @@ public sealed class ApplicationSoakTests(ITestOutputHelper output)
     {
         LocalKubernetes.SkipUnlessAskedFor();
         using var cluster = await ProcessCluster.StartAsync(new() { Program = Checkout.Etcd });
-        using var patroni = new PatroniPair(cluster.Endpoints);
+        using var patroni = new PatroniPair(cluster.Endpoints, tls: null);
         using var mirror = new NodeMirror(cluster.Members.Select(cluster.Url));
         using var folder = new TestFolder();
         using var kubernetes = new LocalKubernetes(folder, cluster.Endpoints);
@@ -68,6 +68,31 @@ public sealed class ApplicationSoakTests(ITestOutputHelper output)
             );
             output.WriteLine($"{name}: all applications have passed after {clock.Elapsed.TotalSeconds:F0} s");
         }
+    }
+
+    /// <summary>Patroni uses the JSON gateway. Its user is made as the manual's user for an application.</summary>
+    [Fact]
+    public async Task Patroni_WithOnlyACertificate_SwitchesOver()
+    {
+        LocalKubernetes.SkipUnlessAskedFor();
+        using var cluster = await ProcessCluster.StartWithTlsAsync(3);
+        await TestCertificates.MakeAsync(cluster.Certificates, "client", "patroni");
+        string[] commands =
+        [
+            "user add root --no-password",
+            "user grant-role root root",
+            "user add patroni --no-password",
+            "role add patroni",
+            "role grant-permission patroni --prefix readwrite /service/",
+            "user grant-role patroni patroni",
+            "auth enable",
+        ];
+        foreach (var command in commands)
+            await cluster.Ctl().SucceedAsync(command.Split(' '));
+
+        using var patroni = new PatroniPair(cluster.Endpoints, cluster.ClientTls(name: "patroni"));
+
+        await patroni.CheckAsync("certificate");
     }
 
     /// <summary>Creates a ConfigMap, and waits until the API server's cache has only the expected names.</summary>

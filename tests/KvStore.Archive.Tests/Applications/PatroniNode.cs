@@ -1,4 +1,5 @@
 using System.Net;
+using KvStore.Grpc.Client;
 using KvStore.Testing;
 
 namespace KvStore.Archive.Tests;
@@ -33,11 +34,12 @@ internal sealed class PatroniNode : IDisposable
     private readonly int _sqlPort;
     private readonly ChildProcess _patroni;
 
-    public PatroniNode(string name, IEnumerable<string> endpoints)
+    /// <summary>Without <paramref name="tls"/>, the node uses plain HTTP.</summary>
+    public PatroniNode(string name, IEnumerable<string> endpoints, TlsClientOptions? tls)
     {
         _name = name;
         (_apiPort, _sqlPort) = FreePorts.TakePair();
-        File.WriteAllText(_folder.Combine("patroni.yml"), Configuration(endpoints));
+        File.WriteAllText(_folder.Combine("patroni.yml"), Configuration(endpoints, tls));
         _patroni = ChildProcess.Start(
             "unshare",
             [.. _namespaces, "/usr/bin/python3", "-m", "patroni", "patroni.yml"],
@@ -85,12 +87,16 @@ internal sealed class PatroniNode : IDisposable
         }
     }
 
-    private string Configuration(IEnumerable<string> endpoints) =>
+    private string Configuration(IEnumerable<string> endpoints, TlsClientOptions? tls) =>
         $"""
             scope: soak
             name: {_name}
             etcd3:
               hosts: {string.Join(',', endpoints)}
+              protocol: {(tls is null ? "http" : "https")}
+              cacert: {tls?.CaFile}
+              cert: {tls?.CertificateFile}
+              key: {tls?.KeyFile}
             restapi:
               listen: 127.0.0.1:{_apiPort}
               connect_address: 127.0.0.1:{_apiPort}

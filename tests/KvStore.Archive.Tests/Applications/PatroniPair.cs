@@ -1,12 +1,13 @@
+using KvStore.Grpc.Client;
 using KvStore.Testing;
 
 namespace KvStore.Archive.Tests;
 
 /// <summary>A primary and a replica of PostgreSQL, whose roles Patroni keeps in the store.</summary>
-internal sealed class PatroniPair(string[] endpoints) : IDisposable
+internal sealed class PatroniPair(string[] endpoints, TlsClientOptions? tls) : IDisposable
 {
-    private readonly PatroniNode _first = new("first", endpoints);
-    private readonly PatroniNode _second = new("second", endpoints);
+    private readonly PatroniNode _first = new("first", endpoints, tls);
+    private readonly PatroniNode _second = new("second", endpoints, tls);
 
     /// <summary>Requires that the nodes exchange their roles on request, and that writes replicate.</summary>
     public async Task CheckAsync(string name)

@@ -1,7 +1,3 @@
-using System.Net;
-using System.Net.Http.Headers;
-using System.Net.Security;
-using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using Google.Protobuf;
 using KvStore.Grpc;
@@ -31,7 +27,6 @@ public sealed class AuthClusterTests
         // Without a token, the certificate's common name identifies the user.
         await PutAsync(channels[0], "k/1", token: null);
         (await RefusalAsync(channels[0], GrpcPaths.Put, Put("secret"), token: null)).Should().Be(Denied);
-        await AssertGatewayIgnoresTheCertificateAsync(cluster);
 
         for (var i = 0; i < 10; i++)
         {
@@ -118,56 +113,6 @@ public sealed class AuthClusterTests
             new PutRequest { Key = ByteString.CopyFromUtf8("other secret"), Lease = 7 }
         );
         await AskAsync(channel, auth + "AuthEnable", new AuthEnableRequest());
-    }
-
-    /// <summary>
-    /// CVE-2018-16886: over the JSON gateway, a client certificate's common name must not authenticate a user.
-    /// </summary>
-    private static async Task AssertGatewayIgnoresTheCertificateAsync(ProcessCluster cluster)
-    {
-        using var authority = X509Certificate2.CreateFromPem(
-            await File.ReadAllTextAsync(Path.Combine(cluster.Certificates, "ca.crt"))
-        );
-        using var client = X509Certificate2.CreateFromPemFile(
-            Path.Combine(cluster.Certificates, "client.crt"),
-            Path.Combine(cluster.Certificates, "client.key")
-        );
-        using var handler = new SocketsHttpHandler
-        {
-            SslOptions = new SslClientAuthenticationOptions
-            {
-                ClientCertificates = [client],
-                CertificateChainPolicy = new X509ChainPolicy
-                {
-                    TrustMode = X509ChainTrustMode.CustomRootTrust,
-                    CustomTrustStore = { authority },
-                    RevocationMode = X509RevocationMode.NoCheck,
-                },
-            },
-        };
-        using var http = new HttpClient(handler);
-        using var channel = cluster.Connect(cluster.Members[0]);
-        // Like etcd, the gateway refuses a certificate with a common name, with or without a token.
-        foreach (var token in new[] { null, await LogInAsync(channel) })
-        {
-            var (status, text) = await PostAsync(http, cluster.Members[0], token);
-            status.Should().Be(HttpStatusCode.BadRequest);
-            text.Should().Contain("CommonName of client sending a request against gateway will be ignored");
-        }
-    }
-
-    private static async Task<(HttpStatusCode Status, string Text)> PostAsync(
-        HttpClient http,
-        ServerProcess member,
-        string? token
-    )
-    {
-        using var request = new HttpRequestMessage(HttpMethod.Post, $"https://{member.Endpoint}/v3/kv/range");
-        request.Content = new StringContent($$"""{"key":"{{Convert.ToBase64String("k/1"u8)}}"}""");
-        if (token is not null)
-            request.Headers.Authorization = new AuthenticationHeaderValue("Bearer", token);
-        using var response = await http.SendAsync(request);
-        return (response.StatusCode, await response.Content.ReadAsStringAsync());
     }
 
     /// <summary>

@@ -148,8 +148,6 @@ internal static class TlsReader
             settings.Warn("scheme is http or unix while key and cert files are present; ignoring key and cert files");
         if (demanded)
             settings.Warn("scheme is http or unix while --client-cert-auth is enabled; ignoring client cert auth");
-        // Keep --client-cert-auth even without TLS, because the JSON gateway has to know whether client certificates
-        // are required.
         return new TlsSettings("", "", "", demanded);
     }
 

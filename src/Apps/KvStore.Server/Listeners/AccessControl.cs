@@ -1,6 +1,4 @@
 using System.Text;
-using KvStore.Api;
-using KvStore.Grpc;
 using KvStore.Grpc.Server;
 using Microsoft.AspNetCore.Http;
 
@@ -13,20 +11,9 @@ namespace KvStore.Server;
 /// </summary>
 /// <param name="hosts">--host-whitelist. "*" or empty: any.</param>
 /// <param name="origins">--cors. "*" or empty: any.</param>
-/// <param name="certificatesName">
-/// Whether a gRPC client is the user in its certificate: client certificates are required, and authentication is on.
-/// </param>
-internal sealed class AccessControl(
-    IReadOnlyCollection<string> hosts,
-    IReadOnlyCollection<string> origins,
-    Func<bool> certificatesName
-)
+internal sealed class AccessControl(IReadOnlyCollection<string> hosts, IReadOnlyCollection<string> origins)
 {
     private const string Any = "*";
-
-    // etcd's error text, which clients compare.
-    private const string IgnoredName =
-        "CommonName of client sending a request against gateway will be ignored and not used as expected\n";
 
     private const string OtherOrigin =
         "Requests from this origin are not allowed. Add the origin of the web page to --cors.\n";
@@ -39,8 +26,6 @@ internal sealed class AccessControl(
         // With TLS, the client has verified that the name belongs to this server.
         if (!GrpcKestrel.IsEncrypted(http) && !IsAllowedHost(HostOf(http.Request)))
             return RefuseHostAsync(http);
-        if (IsMistakenForItsName(http))
-            return WriteAsync(http, StatusCodes.Status400BadRequest, IgnoredName);
         var origin = IsAllowed(origins, Any) ? Any : http.Request.Headers.Origin.ToString();
         if (IsAllowed(origins, origin))
         {
@@ -78,21 +63,6 @@ internal sealed class AccessControl(
 
     private static bool IsAllowed(IReadOnlyCollection<string> list, string name) =>
         list.Count == 0 || list.Contains(Any) || list.Contains(name);
-
-    /// <summary>
-    /// True if a JSON client may expect to be authenticated by its certificate's common name, which the gateway does
-    /// not support.
-    /// </summary>
-    private bool IsMistakenForItsName(HttpContext http) =>
-        GrpcKestrel.IsEncrypted(http)
-        && IsJson(http.Request.Path.Value ?? "")
-        && certificatesName()
-        && http.Connection.ClientCertificate is { } certificate
-        && !string.IsNullOrEmpty(CertificateNames.CommonName(certificate));
-
-    private static bool IsJson(string path) =>
-        path.StartsWith(GatewayRoutes.Prefix, StringComparison.Ordinal)
-        || path.StartsWith(GatewayRoutes.BetaPrefix, StringComparison.Ordinal);
 
     private static Task RefuseHostAsync(HttpContext http)
     {

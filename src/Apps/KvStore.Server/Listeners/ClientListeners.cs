@@ -93,9 +93,7 @@ internal sealed class ClientListeners : IAsyncDisposable
             options.ServesJson ? new JsonGateway(_middleware) : null,
             _middleware.Options.Answers
         );
-        _access = new AccessControl(options.HostNames, options.CorsOrigins, () =>
-            options.ServesJson && options.ClientTls.ClientCertificateDemanded && node.Auth.IsEnabled
-        );
+        _access = new AccessControl(options.HostNames, options.CorsOrigins);
     }
 
     public static GrpcKestrelOptions Limits(ServerOptions options, string flag) =>

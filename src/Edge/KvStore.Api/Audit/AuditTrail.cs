@@ -211,7 +211,7 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
             address.Address = address.Address.MapToIPv4();
         return new AuditedCall(AuditedMethods.Of(call.Method).Name)
         {
-            Certificate = call.OriginCertificate is { } certificate ? Identity.NameOf(certificate) : null,
+            Certificate = call.PeerCertificate is { } certificate ? Identity.NameOf(certificate) : null,
             Address = address?.ToString(),
             Via = origin == call.Http ? null : origin.Request.Path.Value,
         };

@@ -26,7 +26,7 @@ internal sealed class CallerIdentity(
     private const string AuthorizationHeader = "authorization";
     private const string BearerPrefix = "Bearer ";
 
-    // Marks calls from etcd's gateway, whose own certificate must not identify the caller (CVE-2018-16886).
+    // Marks calls from etcd's gateway and our gRPC proxy, whose certificates are not the caller's (CVE-2018-16886).
     private const string GatewayHeader = "grpcgateway-accept";
 
     // Anyone who reaches the port can guess passwords, and must not flood the log with that.
@@ -145,17 +145,28 @@ internal sealed class CallerIdentity(
 
     private Caller ByCertificate(GrpcCall call, AuthTable table)
     {
-        if (CertifiedUser(call) is not { } name)
+        if (OwnCertificateOf(call) is not { } certificate)
             return Caller.None;
+        if (WebPages.HaveSent(call.Origin.Request))
+        {
+            LogRefusal(NameOf(certificate), AuthRefusalReason.CertificateFromWebPage);
+            return Caller.None;
+        }
+
+        var name = NameOf(certificate);
         if (name.Length == 0)
             LogRefusal("", AuthRefusalReason.CertificateWithoutName);
         return new Caller(name, table.Revision);
     }
 
     private string? CertifiedUser(GrpcCall call) =>
-        security.UsesCertificates && call.Header(GatewayHeader) is null && call.PeerCertificate is { } certificate
+        OwnCertificateOf(call) is { } certificate && !WebPages.HaveSent(call.Origin.Request)
             ? NameOf(certificate)
             : null;
+
+    /// <summary>The connection's certificate. Null if certificates name no users, or if it is that of a proxy.</summary>
+    private X509Certificate2? OwnCertificateOf(GrpcCall call) =>
+        security.UsesCertificates && call.Header(GatewayHeader) is null ? call.PeerCertificate : null;
 }
 
 /// <summary>The caller and the auth state that identified it, or the error.</summary>

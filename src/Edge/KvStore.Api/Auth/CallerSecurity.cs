@@ -52,6 +52,9 @@ internal enum AuthRefusalReason
 
     /// <summary>The caller has only a certificate, and that has no common name.</summary>
     CertificateWithoutName,
+
+    /// <summary>The caller has only a certificate, and its request has a browser's headers.</summary>
+    CertificateFromWebPage,
 }
 
 /// <summary>The tokens of --auth-token. Thread-safe.</summary>

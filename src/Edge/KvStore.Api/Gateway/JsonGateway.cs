@@ -14,8 +14,8 @@ namespace KvStore.Api;
 
 /// <summary>
 /// etcd's services as JSON over HTTP. Each request becomes a gRPC call in memory, so the same limits, checks, errors
-/// and counters apply. Callers are identified by their headers alone; their TLS certificate is not passed on
-/// (CVE-2018-16886).
+/// and counters apply. The call has the client's own certificate, so <see cref="CallerIdentity"/> identifies the
+/// caller as it does over gRPC. etcd's gateway cannot do that, because it connects with the server's certificate.
 /// </summary>
 /// <param name="middleware">The middleware that answers gRPC on the same port.</param>
 public sealed class JsonGateway(GrpcMiddleware middleware)

@@ -171,11 +171,6 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     /// </summary>
     public HttpContext Origin => LocalExchange?.Origin ?? _http;
 
-    /// <summary>
-    /// The certificate of the client's connection, for logs. Only <see cref="PeerCertificate"/> may identify a user.
-    /// </summary>
-    public X509Certificate2? OriginCertificate => Origin.Features.Get<ITlsConnectionFeature>()?.ClientCertificate;
-
     internal MethodEntry Entry { get; }
 
     internal IHeaderDictionary Headers { get; }

@@ -9,8 +9,8 @@ namespace KvStore.Grpc.Server;
 
 /// <summary>
 /// Calls this process's own services in memory, with Grpc.Net.Client. The call goes through the usual middleware and
-/// checks, but uses no socket or TLS. It has a client certificate only if the certificate of the original request is
-/// forwarded. Disposing the channel ends the call and waits for the handler.
+/// checks, but uses no socket or TLS. It has the address and the client certificate of the request that causes it.
+/// Disposing the channel ends the call and waits for the handler.
 /// </summary>
 public sealed class LocalChannel : IAsyncDisposable
 {
@@ -29,7 +29,6 @@ public sealed class LocalChannel : IAsyncDisposable
         GrpcMiddleware middleware,
         IHeaderDictionary metadata,
         HttpContext origin,
-        ITlsConnectionFeature? identity,
         CancellationToken cancellationToken
     )
     {
@@ -41,7 +40,7 @@ public sealed class LocalChannel : IAsyncDisposable
                 headers[name] = values;
         }
 
-        _handler = new Handler(middleware, headers, new LocalExchange(origin, cancellationToken), origin, identity);
+        _handler = new Handler(middleware, headers, new LocalExchange(origin, cancellationToken), origin);
     }
 
     /// <summary>
@@ -57,10 +56,7 @@ public sealed class LocalChannel : IAsyncDisposable
         }
     }
 
-    /// <summary>
-    /// Opens a channel for a client that connected with another protocol than gRPC. The client's TLS certificate is not
-    /// passed on; only the headers identify the caller (CVE-2018-16886).
-    /// </summary>
+    /// <summary>Opens a channel for a client that connected with another protocol than gRPC.</summary>
     /// <param name="middleware">The middleware that answers the call.</param>
     /// <param name="metadata">Headers with names in lower case. Headers of the transport are not sent.</param>
     /// <param name="timeout">The caller's timeout in the form of `grpc-timeout`; null for no limit.</param>
@@ -72,7 +68,7 @@ public sealed class LocalChannel : IAsyncDisposable
         HttpContext origin
     )
     {
-        var channel = new LocalChannel(middleware, metadata, origin, identity: null, origin.RequestAborted);
+        var channel = new LocalChannel(middleware, metadata, origin, origin.RequestAborted);
         channel._handler.Headers.GrpcTimeout = timeout;
         return channel;
     }
@@ -83,13 +79,7 @@ public sealed class LocalChannel : IAsyncDisposable
     /// </summary>
     public static LocalChannel Open(GrpcCall outer, CancellationToken cancellationToken)
     {
-        var channel = new LocalChannel(
-            outer.Middleware,
-            outer.Http.Request.Headers,
-            outer.Http,
-            outer.Http.Features.Get<ITlsConnectionFeature>(),
-            cancellationToken
-        );
+        var channel = new LocalChannel(outer.Middleware, outer.Http.Request.Headers, outer.Http, cancellationToken);
         channel._handler.Outer = outer;
         return channel;
     }
@@ -127,8 +117,7 @@ public sealed class LocalChannel : IAsyncDisposable
         GrpcMiddleware middleware,
         IHeaderDictionary headers,
         LocalExchange exchange,
-        HttpContext origin,
-        ITlsConnectionFeature? identity
+        HttpContext origin
     )
     {
         private Task _running = Task.CompletedTask;
@@ -221,8 +210,8 @@ public sealed class LocalChannel : IAsyncDisposable
             features.Set(exchange);
             if (origin.Features.Get<IHttpConnectionFeature>() is { } connection)
                 features.Set(connection);
-            if (identity is not null)
-                features.Set(identity);
+            if (origin.Features.Get<ITlsConnectionFeature>() is { } tls)
+                features.Set(tls);
             return new DefaultHttpContext(features);
         }
     }
