@@ -172,7 +172,7 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
         config.ForcePathStyle = url.HasPathStyle ?? endpoint is not null;
         if (endpoint is not null)
         {
-            config.ServiceURL = endpoint;
+            ConfiguredEndpoint.Use(config, endpoint);
             config.AuthenticationRegion = region ?? ConfiguredRegion.Default;
         }
         else if (region is not null)

@@ -31,7 +31,7 @@ internal sealed record TokenService(string? Region, string? StoreEndpoint, HttpC
         // the endpoint and send the request to Amazon.
         if (ConfiguredEndpoint.Of(config) is { } endpoint)
         {
-            config.ServiceURL = endpoint;
+            ConfiguredEndpoint.Use(config, endpoint);
             config.AuthenticationRegion = region;
         }
         else if (StoreEndpoint is null || IsAmazons(new Uri(StoreEndpoint).Host))

@@ -137,12 +137,33 @@ public sealed class MemberUrlTests
     [Theory]
     [InlineData("http://0.0.0.0:7", "127.0.0.1:7")]
     [InlineData("0.0.0.0:7", "127.0.0.1:7")]
-    [InlineData("https://[::]:7", "[::1]:7")]
-    [InlineData("[::]", "[::1]:2379")]
     [InlineData(":7", "Unspecified/localhost:7")]
     [InlineData("http://:7", "Unspecified/localhost:7")]
     public void Endpoint_AtAnyAddress_IsDialledAtTheLoopbackOfItsFamily(string endpoint, string dialled) =>
         EndpointName.Parse(endpoint).ToDial().ToString().Should().Be(dialled);
+
+    [Theory]
+    [InlineData("127.0.0.1")]
+    [InlineData("::1")]
+    public async Task Endpoint_AtTheAnyAddressOfIpv6_ReachesTheLoopbackOfEitherFamily(string loopback)
+    {
+        var address = IPAddress.Parse(loopback);
+        Assert.SkipWhen(address.AddressFamily == AddressFamily.InterNetworkV6 && !Socket.OSSupportsIPv6, "needs IPv6");
+        using var listener = new TcpListener(address, FreePorts.Take(1)[0]);
+        listener.Start();
+        var port = ((IPEndPoint)listener.LocalEndpoint).Port;
+
+        using var socket = await AddressRace.ConnectAsync(
+            EndpointName.Parse($"[::]:{port}").ToDial(),
+            static () => new Socket(SocketType.Stream, ProtocolType.Tcp),
+            new DialAttempt(target: 0, TimeProvider.System),
+            new GrpcChannelOptions(),
+            CancellationToken.None
+        );
+
+        using var accepted = await listener.AcceptSocketAsync().WaitAsync(Timeouts.Usual);
+        ((IPEndPoint)accepted.RemoteEndPoint!).Port.Should().Be(((IPEndPoint)socket.LocalEndPoint!).Port);
+    }
 
     private static void AssertCanBeDialled(EndpointName name)
     {
@@ -150,9 +171,7 @@ public sealed class MemberUrlTests
         switch (name.ToDial())
         {
             case IPEndPoint ip:
-                (ip.Address.Equals(IPAddress.Any) || ip.Address.Equals(IPAddress.IPv6Any) || ip.Port == 0)
-                    .Should()
-                    .BeFalse(name.Text);
+                (ip.Address.Equals(IPAddress.Any) || ip.Port == 0).Should().BeFalse(name.Text);
                 break;
             case DnsEndPoint dns:
                 // The host name must be ASCII and have 1 to 254 characters. For other names, .NET's DNS look-up may

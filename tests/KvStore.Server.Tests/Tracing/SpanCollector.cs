@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Net;
+using System.Net.Sockets;
 using System.Text;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
@@ -28,14 +29,22 @@ internal sealed class SpanCollector : IAsyncDisposable
             _app.Services.GetRequiredService<IServer>().Features.Get<IServerAddressesFeature>()!.Addresses.First()
         ).Authority;
 
-    public static async Task<SpanCollector> StartAsync()
+    /// <summary>The gRPC status of each answer.</summary>
+    public string Status { get; set; } = "0";
+
+    /// <summary>The header of that name in the last call.</summary>
+    public string? Authorization { get; private set; }
+
+    /// <summary>Listens on a loopback port, or else at the socket file.</summary>
+    public static async Task<SpanCollector> StartAsync(string? socketFile = null)
     {
+        EndPoint address = socketFile is null
+            ? new IPEndPoint(IPAddress.Loopback, 0)
+            : new UnixDomainSocketEndPoint(socketFile);
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder
             .WebHost.UseKestrelCore()
-            .ConfigureKestrel(kestrel =>
-                kestrel.Listen(IPAddress.Loopback, 0, listen => listen.Protocols = HttpProtocols.Http2)
-            );
+            .ConfigureKestrel(kestrel => kestrel.Listen(address, listen => listen.Protocols = HttpProtocols.Http2));
         var collector = new SpanCollector(builder.Build());
         collector._app.Run(collector.ExportAsync);
         await collector._app.StartAsync();
@@ -73,11 +82,12 @@ internal sealed class SpanCollector : IAsyncDisposable
         http.Request.Path.Value.Should().Be(ExportPath);
         using var body = new MemoryStream();
         await http.Request.Body.CopyToAsync(body);
+        Authorization = http.Request.Headers.Authorization;
         _messages.Enqueue(Encoding.Latin1.GetString(body.ToArray()));
         http.Response.ContentType = "application/grpc";
         http.Response.DeclareTrailer("grpc-status");
         await http.Response.Body.WriteAsync(new byte[5]); // An empty gRPC message is five zero bytes.
-        http.Response.AppendTrailer("grpc-status", "0");
+        http.Response.AppendTrailer("grpc-status", Status);
         Interlocked
             .Exchange(ref _arrived, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously))
             .SetResult();

@@ -274,7 +274,7 @@ internal sealed record ServerOptions(Settings Settings)
     public required Api.TopOptions Top { get; init; }
 
     public static readonly ServerFlag<bool> EnableDistributedTracingFlag = _logging.Bool("enable-distributed-tracing", "false", "Send traces of calls to an OpenTelemetry collector (OTLP over gRPC).");
-    public static readonly ServerFlag<string> DistributedTracingAddressFlag = _logging.Text("distributed-tracing-address", "localhost:4317", "Address of the collector: host:port.");
+    public static readonly ServerFlag<string> DistributedTracingAddressFlag = _logging.Text("distributed-tracing-address", "localhost:4317", "Address of the collector: host:port, dns:///host:port or unix:///path. No proxy is used.");
     public static readonly ServerFlag<string> DistributedTracingServiceNameFlag = _logging.Text("distributed-tracing-service-name", "etcd", "Service name in traces.");
     public static readonly ServerFlag<string> DistributedTracingInstanceIdFlag = _logging.Text("distributed-tracing-instance-id", "", "Instance ID in traces. Empty: none.");
     public static readonly ServerFlag<long> DistributedTracingSamplingRateFlag = _logging.Int("distributed-tracing-sampling-rate", "0", "Calls to trace per million, 0 to 1000000. If the caller sends its own trace, its choice applies.");

@@ -1,5 +1,5 @@
 using System.Globalization;
-using System.Net;
+using KvStore.Grpc.Client;
 using static KvStore.Server.ServerOptions;
 
 namespace KvStore.Server;
@@ -8,7 +8,12 @@ namespace KvStore.Server;
 /// The settings of --enable-distributed-tracing. The collector gets OTLP over gRPC without TLS, as in etcd. An empty
 /// instance ID is omitted. The sampling rate, 0 to 1,000,000, applies if the caller sends no trace.
 /// </summary>
-internal sealed record TracingSettings(Uri Collector, string ServiceName, string InstanceId, long SampledInAMillion)
+internal sealed record TracingSettings(
+    EndpointName Collector,
+    string ServiceName,
+    string InstanceId,
+    long SampledInAMillion
+)
 {
     private const long Million = 1_000_000;
 
@@ -33,10 +38,7 @@ internal sealed record TracingSettings(Uri Collector, string ServiceName, string
                 Setting = "distributed-tracing-sampling-rate",
             };
         var address = settings.Get(DistributedTracingAddressFlag);
-        if (
-            !Uri.TryCreate("http://" + address, UriKind.Absolute, out var collector)
-            || collector.Port is <= IPEndPoint.MinPort or > IPEndPoint.MaxPort
-        )
+        if (CollectorAddress.Read(address) is not { } collector)
         {
             settings.Warn($"--distributed-tracing-address={address} is not a host and a port; sending no traces");
             return null;

@@ -210,7 +210,7 @@ internal sealed class KvServer : IAsyncDisposable
             );
         _takeover = Takeover.Begin(Options, _parts.Files, Logger);
         BindPorts(_parts);
-        _tracing = Tracing.Start(Options.Tracing);
+        _tracing = Tracing.Start(Options.Tracing, Logger);
         DataDirectories.Prepare(_parts, "data-dir", Options.DataDirectory);
         SelfSignedCertificates.Prepare(Options, Logger, TimeProvider.System);
         var metrics = _parts.Metrics;

@@ -44,7 +44,7 @@ internal static class ProxyProcess
 
         try
         {
-            await command.RunAsync(logger, SystemdNotification.Ready, stop.Asked);
+            await command.RunAsync(logger, () => SystemdNotification.Ready(logger), stop.Asked);
         }
         catch (OperationCanceledException) when (stop.Asked.IsCancellationRequested)
         {

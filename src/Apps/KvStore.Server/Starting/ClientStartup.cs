@@ -88,6 +88,6 @@ internal sealed class ClientStartup(
             parts.Logger.Info(message, ("traffic", "grpc+http"), ("address", endpoint.Url));
         }
 
-        SystemdNotification.Ready();
+        SystemdNotification.Ready(parts.Logger);
     }
 }

@@ -28,6 +28,14 @@ internal static class AddressRace
         CancellationToken cancellationToken
     )
     {
+        if (target is IPEndPoint any && any.Address.Equals(IPAddress.IPv6Any))
+        {
+            // As in Go, [::] means this machine in both families. A container often has no IPv6 loopback.
+            attempt.Enter(DialStep.Connect);
+            IPEndPoint[] loopbacks = [new(IPAddress.IPv6Loopback, any.Port), new(IPAddress.Loopback, any.Port)];
+            return await RaceAsync(loopbacks, open, options.Time, cancellationToken).ConfigureAwait(false);
+        }
+
         if (target is not DnsEndPoint name)
         {
             attempt.Enter(DialStep.Connect);

@@ -93,7 +93,7 @@ public sealed record EndpointName(string Text, string Host, int Port, bool IsTls
 
     /// <summary>
     /// The address to connect to. As in Go, 0.0.0.0 and [::] mean this machine. Listeners use them and some members
-    /// advertise them, but .NET refuses to connect to them.
+    /// advertise them, but .NET refuses to connect to them. <see cref="AddressRace"/> takes care of [::].
     /// </summary>
     internal EndPoint ToDial()
     {
@@ -101,9 +101,7 @@ public sealed record EndpointName(string Text, string Host, int Port, bool IsTls
             return new UnixDomainSocketEndPoint(SocketPath);
         if (!IPAddress.TryParse(Host, out var address))
             return new DnsEndPoint(Host, Port);
-        if (address.Equals(IPAddress.Any))
-            address = IPAddress.Loopback;
-        return new IPEndPoint(address.Equals(IPAddress.IPv6Any) ? IPAddress.IPv6Loopback : address, Port);
+        return new IPEndPoint(address.Equals(IPAddress.Any) ? IPAddress.Loopback : address, Port);
     }
 
     /// <summary>Reads the host and port. As in etcd's client, an empty host means this machine.</summary>
