@@ -145,6 +145,12 @@ internal static class Program
         {
             return ExitCode.Interrupted;
         }
+        catch (Exception failed) when (TaskLimit.HasCaused(failed))
+        {
+            var advice = started is { MayChangeData: true } ? "; a change may have been made" : "";
+            errors.Write($"Error: kvctl cannot start a thread; {TaskLimit.Advice}{advice}\n");
+            return ExitCode.Error;
+        }
         catch (Exception failed) when (failed.GetBaseException() is OutOfMemoryException)
         {
             var advice = started is { MayChangeData: true }

@@ -59,10 +59,15 @@ public static class ProcessEnd
         }
     }
 
-    /// <summary>Lets the kernel end the process with SIGALRM after this time. It needs no thread.</summary>
+    /// <summary>
+    /// Lets the kernel end the process with SIGALRM after this time. It needs no thread. The kernel drops a signal that
+    /// a container's first process does not handle. So there, _exit is the handler, and the exit code is 14.
+    /// </summary>
     public static void KillAfter(TimeSpan limit)
     {
-        _ = Libc.SetSignal(AlarmSignal, handler: 0);
+        var handler =
+            Environment.ProcessId == 1 ? NativeLibrary.GetExport(NativeLibrary.GetMainProgramHandle(), "_exit") : 0;
+        _ = Libc.SetSignal(AlarmSignal, handler);
         _ = SetAlarm((uint)Math.Ceiling(limit.TotalSeconds));
     }
 

@@ -209,27 +209,14 @@ public sealed class ThreadPoolGuard : IDisposable
     /// <summary>Tries the system's limit of tasks with plain threads, whose refusal does not end the process.</summary>
     private static bool CanStartThreads(int count)
     {
-        using var release = new ManualResetEventSlim(initialState: false, spinCount: 0);
-        var started = new List<Thread>();
         try
         {
-            while (started.Count < count)
-            {
-                var thread = new Thread(() => release.Wait()) { IsBackground = true };
-                thread.Start();
-                started.Add(thread);
-            }
-
+            TaskLimit.Require(count);
             return true;
         }
         catch (OutOfMemoryException)
         {
             return false;
-        }
-        finally
-        {
-            release.Set();
-            started.ForEach(static thread => thread.Join());
         }
     }
 

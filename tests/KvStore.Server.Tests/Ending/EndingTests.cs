@@ -108,6 +108,31 @@ public sealed class EndingTests : IDisposable
         (await StartAndReadLastRunAsync("failed", unexpectedEnds: 1)).Should().Contain(" at System.Threading");
     }
 
+    [Theory(Skip = NeedsNative, SkipUnless = nameof(IsNative))]
+    [InlineData(8, "unlimited", "unit or pod\"")]
+    [InlineData(12, "unlimited", "unit or pod\"")]
+    [InlineData(16, "unlimited", "unit or pod\"")]
+    [InlineData(16, "1000000000000", "unit or pod, or its limit of address space")]
+    public async Task Start_WithTooFewThreads_NamesTheLimitsThatMayBeMet(
+        int threads,
+        string addressSpace,
+        string advice
+    )
+    {
+        using var faults = await FaultInjector.CreateAsync();
+        using var faulty = _member
+            .RunBy("prlimit")
+            .Behind($"--as={addressSpace}", Checkout.Server)
+            .In(faults.Environment);
+        faults.LimitThreads(threads);
+
+        faulty.Start();
+        await faulty.Process.WaitForExitAsync(Timeouts.Usual);
+
+        faulty.Process.ExitCode.Should().Be(1);
+        faulty.Process.Errors.Should().Contain(advice).And.NotContain("--memory-bytes");
+    }
+
     /// <summary>On .NET's own runtime, the compiler in the process starts threads.</summary>
     [Fact(Skip = NeedsNative, SkipUnless = nameof(IsNative))]
     public async Task NoNewThreads_UnderAnOrdinaryLoad_EndNothing()

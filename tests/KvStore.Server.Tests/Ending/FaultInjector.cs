@@ -16,6 +16,7 @@ internal sealed class FaultInjector : IDisposable
         #include <stdlib.h>
         #include <string.h>
         #include <sys/prctl.h>
+        #include <sys/stat.h>
         #include <sys/syscall.h>
         #include <time.h>
         #include <unistd.h>
@@ -50,7 +51,11 @@ internal sealed class FaultInjector : IDisposable
         }
 
         int pthread_create(pthread_t *thread, const pthread_attr_t *options, void *(*run)(void *), void *argument) {
-            if (is_ordered("NoThreads", "")) return EAGAIN;
+            /* This directory has two links, and one more for each thread. */
+            struct stat threads;
+            char count[24] = "";
+            if (stat("/proc/self/task", &threads) == 0) snprintf(count, sizeof count, "%ld", (long)threads.st_nlink - 2);
+            if (is_ordered("NoThreads", "") || is_ordered("ThreadsMax", count)) return EAGAIN;
             __typeof__(pthread_create) *create = dlsym(RTLD_NEXT, "pthread_create");
             return create(thread, options, run, argument);
         }
@@ -81,6 +86,9 @@ internal sealed class FaultInjector : IDisposable
 
     /// <summary>Makes each start of a thread fail, as at the system's limit of tasks.</summary>
     public void RefuseThreads() => File.WriteAllText(_folder.Combine("NoThreads "), "");
+
+    /// <summary>Makes the start of a thread fail while the process has this many threads.</summary>
+    public void LimitThreads(int count) => File.WriteAllText(_folder.Combine($"ThreadsMax {count}"), "");
 
     public void Dispose() => _folder.Dispose();
 }

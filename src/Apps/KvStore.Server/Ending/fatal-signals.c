@@ -16,6 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 #ifdef __GLIBC__
@@ -43,6 +44,15 @@ static char *append_number(char *end, uintptr_t number, unsigned base) {
     return end + 1;
 }
 
+/* The kernel ends even a container's first process, with a core dump, if a fault raises a signal that is blocked. */
+static void fault(void) {
+    static int *volatile nowhere;
+    sigset_t all;
+    sigfillset(&all);
+    pthread_sigmask(SIG_BLOCK, &all, NULL);
+    *(volatile int *)nowhere = 0;
+}
+
 static void end_process(int unused) {
     sigset_t fatal;
     sigemptyset(&fatal);
@@ -50,7 +60,12 @@ static void end_process(int unused) {
     signal(fatal_signal, SIG_DFL);
     pthread_sigmask(SIG_UNBLOCK, &fatal, NULL);
     raise(fatal_signal);
-    /* The first process of a container does not get signals that it sends to itself. */
+    /*
+     * The first process of a container does not get signals that it sends to itself. A fault gives it a core dump, at
+     * the price of ending by SIGSEGV. If dumps are off, it keeps the exit code of its signal.
+     */
+    struct rlimit core;
+    if (getrlimit(RLIMIT_CORE, &core) == 0 && core.rlim_cur > 0) fault();
     _exit(128 + fatal_signal);
 }
 
@@ -96,7 +111,11 @@ static void on_fatal_signal(int number, siginfo_t *cause, void *context) {
     void *frames[FRAMES_MAX];
     int count = backtrace(frames, FRAMES_MAX);
     for (int i = 0; i < 2; i++) backtrace_symbols_fd(frames, count, outputs[i]);
-    end_process(number);
+
+    /* A container's first process can end by its own signal only if the instruction that faulted runs again. */
+    int faults_again = cause->si_code > 0 && number != SIGTRAP && number != SIGSYS;
+    if (getpid() == 1 && faults_again) signal(number, SIG_DFL);
+    else end_process(number);
 }
 
 __attribute__((constructor)) static void install(void) {

@@ -14,6 +14,11 @@ internal static class MemberProcess
     private const string MoreMemory =
         "raise the limit of its container or --memory-bytes to that of the other members, or higher";
 
+    /// <summary>
+    /// Fewer threads than any member starts. Without them, RocksDB would abort, or the thread pool would wait for ever.
+    /// </summary>
+    private const int StartThreadsMin = 15;
+
     /// <summary>How long the process waits for its last log lines to be written. The disk may hang.</summary>
     private static readonly TimeSpan _lastLinesMax = TimeSpan.FromSeconds(2);
 
@@ -52,6 +57,7 @@ internal static class MemberProcess
         using var asked = stop.Asked.Register(() => ending.TrySetResult(0));
         try
         {
+            TaskLimit.Require(StartThreadsMin);
             var code = await ServeAsync(options, logger, ending, stop);
             logger.Info("stopped");
             RunRecord.OfProcess.EndAsStopped();
@@ -71,6 +77,11 @@ internal static class MemberProcess
                 logger,
                 exception is StorageException failed ? Node.Remedies.AddedTo(failed) : exception.Message
             );
+            return ExitFailure;
+        }
+        catch (Exception exception) when (TaskLimit.HasCaused(exception))
+        {
+            Refuse(options, logger, $"cannot start a thread; {TaskLimit.Advice}");
             return ExitFailure;
         }
         catch (Exception exception) when (exception.GetBaseException() is OutOfMemoryException)
@@ -134,8 +145,8 @@ internal static class MemberProcess
         var message = exception switch
         {
             StorageException => "the storage failed; the process is stopping",
-            OutOfMemoryException when IsOfThreadStart(exception) =>
-                "cannot start a thread; the process is stopping: raise the limit of tasks of its user, unit or pod",
+            _ when TaskLimit.HasCaused(exception) =>
+                $"cannot start a thread; the process is stopping: {TaskLimit.Advice}",
             OutOfMemoryException => $"out of memory; the process is stopping: {MoreMemory}",
             _ => "internal error; the process is stopping",
         };
@@ -148,10 +159,6 @@ internal static class MemberProcess
         RunRecord.OfProcess.EndAsFailed($"{message}: on thread \"{lane}\": {detail}");
         End(logger, _logsErrorsToStandardError ? null : $"{message}: {exception.Message}");
     }
-
-    /// <summary>.NET reports the system's limit on threads as a lack of memory.</summary>
-    private static bool IsOfThreadStart(Exception exception) =>
-        exception.StackTrace?.Contains("at System.Threading.Thread.Start", StringComparison.Ordinal) == true;
 
     [DoesNotReturn]
     private static void End(ILogger logger, string? reason) =>
