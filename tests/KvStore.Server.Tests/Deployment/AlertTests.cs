@@ -1,5 +1,7 @@
+using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using KvStore.Testing;
+using YamlDotNet.RepresentationModel;
 
 namespace KvStore.Server.Tests;
 
@@ -62,6 +64,51 @@ public sealed partial class AlertTests
             ["test", "rules", Path.Combine(Checkout.Root, "deploy/monitoring/alerts.test.yml")]
         );
         result.ExitCode.Should().Be(0, result.Output + result.Errors);
+    }
+
+    /// <summary>Repeats the tests of the rules with each job renamed to that of a proxy.</summary>
+    [Fact]
+    public async Task Rules_ForTheJobOfAProxy_RaiseNoAlertOfAMember()
+    {
+        var file = new YamlStream();
+        using (var text = File.OpenText(Path.Combine(Checkout.Root, "deploy/monitoring/alerts.test.yml")))
+            file.Load(text);
+        var tests = new JsonArray();
+        foreach (var test in (YamlSequenceNode)file.Documents[0].RootNode["tests"])
+        {
+            var series = ((YamlSequenceNode)test["input_series"]).Select(static input => new JsonObject
+            {
+                ["series"] = OfProxy(input["series"].ToString()),
+                ["values"] = input["values"].ToString(),
+            });
+            // BackupsStopped is about a CronJob, and has no job.
+            var noAlert = new JsonObject { ["expr"] = "count_over_time(ALERTS{job!=\"\"}[1d])", ["eval_time"] = "6h" };
+            tests.Add(
+                new JsonObject
+                {
+                    ["interval"] = test["interval"].ToString(),
+                    ["input_series"] = new JsonArray([.. series]),
+                    ["promql_expr_test"] = new JsonArray(noAlert),
+                }
+            );
+        }
+
+        using var folder = new TestFolder();
+        await File.WriteAllTextAsync(folder.Combine("alerts.yml"), _rules);
+        var all = new JsonObject
+        {
+            ["rule_files"] = new JsonArray("alerts.yml"),
+            ["evaluation_interval"] = "5m",
+            ["tests"] = tests,
+        };
+        await File.WriteAllTextAsync(folder.Combine("test.yml"), all.ToJsonString());
+        var result = await ChildProcess.RunAsync(Checkout.Promtool, ["test", "rules", folder.Combine("test.yml")]);
+        result.ExitCode.Should().Be(0, result.Output + result.Errors);
+
+        static string OfProxy(string series) =>
+            series.Contains("job=\"", StringComparison.Ordinal)
+                ? series.Replace("job=\"", "job=\"proxy-", StringComparison.Ordinal)
+                : series.Replace("{", "{job=\"kvstore-proxy\", ", StringComparison.Ordinal);
     }
 
     [Fact]

@@ -241,6 +241,36 @@ public sealed class HelmChartTests
             .And.OnlyContain(key => key.Contains($"/{name}") && !key.Contains("kvstore"));
 
     [Fact]
+    public async Task Keys_OfTheChartAndOfCertManager_ArePkcs8()
+    {
+        var objects = await RenderAsync("kvstore");
+        foreach (var secret in new[] { "Secret/kvstore-server", "Secret/kvstore-client" })
+        {
+            string Pem(string name) =>
+                Encoding.ASCII.GetString(Convert.FromBase64String(objects[secret]["data"][name].ToString()));
+            Pem("tls.key").Should().StartWith("-----BEGIN PRIVATE KEY-----\n");
+            using var pair = X509Certificate2.CreateFromPem(Pem("tls.crt"), Pem("tls.key"));
+            pair.HasPrivateKey.Should().BeTrue();
+        }
+
+        var asked = (await RenderAsync("kvstore", _everything))["Certificate/kvstore-user-007"];
+        asked["spec"]["privateKey"]["encoding"].ToString().Should().Be("PKCS8");
+    }
+
+    [Fact]
+    public async Task Alerts_OfAReleaseWithProxyInItsName_DoNotSkipItsMembers()
+    {
+        var objects = await RenderAsync("kvstore-proxy", "--set=monitoring.rules=true");
+
+        objects["PrometheusRule/kvstore-proxy"]
+            ["spec"]
+            .ToString()
+            .Should()
+            .Contain("NoLeader")
+            .And.NotContain(".*proxy.*");
+    }
+
+    [Fact]
     public async Task OwnCertificates_HaveTheNameOfThePeerPort_OnlyForMembers()
     {
         var objects = await RenderAsync("kvstore", "--set=tls.extraAddresses={10.0.0.9}");
