@@ -127,6 +127,62 @@ public sealed class ConfigFileTests : IDisposable
     }
 
     [Theory]
+    [InlineData("socket-reuse-address: true")]
+    [InlineData("reuse-address: true")]
+    [InlineData("ETCD_ENABLE_PPROF: true")]
+    [InlineData("socket-options: {max-wals: 3}")]
+    [InlineData("client-cert-file: a.crt")]
+    [InlineData("max-wals: many")]
+    [InlineData("socket-reuse-port: false")]
+    [InlineData("cert-file:")]
+    [InlineData("trusted-ca-file: ''")]
+    [InlineData("force_new_cluster: no")]
+    [InlineData("socket-reuse-port: yes\nsocket-options: {reuse-port: true}")]
+    public void Key_ThatCanChangeNothing_GetsOnlyAWarning(string content) =>
+        Read(["--config-file", Write(content)])
+            .Warnings.Should()
+            .ContainSingle()
+            .Which.Should()
+            .StartWith("line 1 of the configuration file: ");
+
+    [Theory]
+    [InlineData("socket-reuse-port: true")]
+    [InlineData("socket-reuse-port: false\nsocket-options: {reuse-port: true}")]
+    [InlineData("client-cert-auth: maybe")]
+    [InlineData("peer-client-cert-file: a.crt")]
+    [InlineData("force_new_cluster: yes")]
+    [InlineData("client_transport_security: {auto-tls: true}")]
+    public void StrayKey_ThatWouldChangeASetting_StopsTheStart(string content) =>
+        Invoking(() => Read(["--config-file", Write(content)]))
+            .Should()
+            .ThrowExactly<ConfigurationException>()
+            .WithMessage("*: line 1: *");
+
+    [Fact]
+    public void Duration_WithoutAUnit_GetsAWarning_UnlessEtcdHasTheKey()
+    {
+        var table = Path.Combine(Checkout.Root, "tests/KvStore.Architecture.Tests/Compatibility/Tables/flags.txt");
+        var ofEtcd = File.ReadLines(table).Select(static row => row.Split(" | ")[0]).ToList();
+        var durations = ServerOptions
+            .Flags.All.Where(static flag => flag is ServerFlag<TimeSpan> { FileKey: not "" })
+            .ToList();
+        bool Warns(ServerFlag flag, string value) =>
+            ConfigFile
+                .Read(Write($"{flag.FileKey}: {value}"))
+                .Warnings.Any(static warning => warning.Contains("means nanoseconds", StringComparison.Ordinal));
+
+        durations
+            .Where(flag => Warns(flag, "86400"))
+            .Should()
+            .Contain(ServerOptions.ScrubIntervalFlag)
+            .And.Equal(durations.Where(flag => !ofEtcd.Contains(flag.Name)));
+        durations.Where(flag => Warns(flag, "0") || Warns(flag, "86400s")).Should().BeEmpty();
+        Read(["--config-file", Write("scrub-interval: 3600000000000")])
+            .ScrubInterval.Should()
+            .Be(TimeSpan.FromHours(1));
+    }
+
+    [Theory]
     [InlineData("heartbeat-interval: x", "heartbeat-interval: expected a whole number that is not negative, not \"x\"")]
     [InlineData(
         "heartbeat-interval: -1",

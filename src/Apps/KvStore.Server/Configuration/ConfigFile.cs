@@ -8,7 +8,7 @@ namespace KvStore.Server;
 /// <summary>
 /// Reads etcd's configuration file: YAML or JSON, with keys in any letter case. Values are checked like flags. Common
 /// mistakes are accepted if their meaning is clear. Anything else stops the start, naming the line and the reason,
-/// because with a default the member might start without its data.
+/// because with a default the member might start without its data. A key that can change nothing gets only a warning.
 /// </summary>
 internal sealed class ConfigFile
 {
@@ -21,6 +21,9 @@ internal sealed class ConfigFile
     private readonly Dictionary<string, string> _values = new(StringComparer.Ordinal);
     private readonly Dictionary<string, long> _lines = new(StringComparer.Ordinal);
     private readonly List<string> _warnings = [];
+
+    /// <summary>Misplaced and misspelled keys. They are judged last, when the values of all other keys are known.</summary>
+    private readonly List<StrayKey> _strays = [];
 
     /// <summary>
     /// The error for an unknown key that seems to mean data-dir. It is thrown only if data-dir is not set.
@@ -43,6 +46,8 @@ internal sealed class ConfigFile
             file.ReadBlock(root, "");
         else
             file._warnings.Add($"the configuration file {path} is empty; using the defaults");
+        foreach (var stray in file._strays)
+            file.RefuseOrWarn(stray);
         if (file._dataDirKeyError is { } lost && !file._values.ContainsKey(ServerOptions.DataDirFlag.Name))
             throw lost;
         if (file._emptiedKeyError is { } emptied && !FormerDataDirectory.HasData(file.DataDirectory()))
@@ -114,7 +119,7 @@ internal sealed class ConfigFile
     {
         if (earlier.Value.Text is { } text && text == entry.Value.Text)
             return;
-        if (earlier.Key.Text != entry.Key.Text)
+        if (earlier.Key.Text != entry.Key.Text && !ConfigFileKeys.IsInert(key.ToLowerInvariant()))
             throw Refusal(
                 entry.Key.Line,
                 string.Create(
@@ -174,10 +179,8 @@ internal sealed class ConfigFile
         else if (ConfigFileKeys.FlagOf(key) is { } name)
         {
             // An empty value means that the key is not set: etcd's sample file has such keys.
-            if (value.IsNull || FlagText(key, line, ServerOptions.Flags.Find(name)!, value) is not { Length: > 0 } word)
-                return;
-            _values[name] = word;
-            _lines[name] = line;
+            if (!value.IsNull)
+                Set(name, key, line, value);
         }
         else if (OddCharacters.Describe(written) is { } odd)
         {
@@ -185,23 +188,61 @@ internal sealed class ConfigFile
         }
         else if (ConfigFileKeys.AdviceIfMisplaced(key) is { } advice)
         {
-            throw Refusal(line, $"{written} has no effect here: {advice}");
+            _strays.Add(new StrayKey(key, line, value, $"{written} has no effect here: {advice}"));
         }
         else if (ConfigFileKeys.LikelyIntended(key) is { } meant)
         {
-            if (!ConfigFileKeys.HasHarmlessDefault(meant))
-                throw Refusal(line, $"unknown key {written}; did you mean {meant}?");
-            _warnings.Add(
-                string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"the configuration file's key {written} is unknown; ignoring it (line {line}); did you mean {meant}?"
-                )
-            );
+            if (ConfigFileKeys.HasHarmlessDefault(meant))
+                _warnings.Add(
+                    string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"the configuration file's key {written} is unknown; ignoring it (line {line}); did you mean {meant}?"
+                    )
+                );
+            else
+                _strays.Add(new StrayKey(key, line, value, $"unknown key {written}; did you mean {meant}?"));
         }
         else
         {
             Ignore(written, line, value);
         }
+    }
+
+    private void Set(string name, string key, long line, ConfigNode value)
+    {
+        var flag = ServerOptions.Flags.Find(name)!;
+        if (flag.Effect == FlagEffect.Inert && TryFlagText(flag, value) is null)
+        {
+            Warn(line, $"{key} has an invalid value, and no effect: {flag.Note}");
+            return;
+        }
+
+        if (FlagText(key, line, flag, value) is not { Length: > 0 } word)
+            return;
+        if (ConfigFileKeys.IsOwnDuration(flag) && AsNumber(value.Text!) is { } number and not "0")
+            Warn(line, $"{key}: {number} has no unit, so it means nanoseconds; add a unit, such as s, m or h");
+        _values[name] = word;
+        _lines[name] = line;
+    }
+
+    private void RefuseOrWarn(StrayKey stray)
+    {
+        var flags = ConfigFileKeys.FlagsMeantBy(stray.Key);
+        var changesNothing =
+            IsEmpty(stray.Value) || (flags.Length > 0 && flags.All(flag => ChangesNothing(flag, stray.Value)));
+        if (!changesNothing)
+            throw Refusal(stray.Line, stray.Problem);
+        Warn(stray.Line, stray.Problem);
+    }
+
+    /// <summary>True if the flag has no effect, or has this value anyway.</summary>
+    private bool ChangesNothing(ServerFlag flag, ConfigNode value)
+    {
+        if (flag.Effect == FlagEffect.Inert)
+            return true;
+        var set = _values.Where(entry => ServerOptions.Flags.Find(entry.Key) == flag).Select(entry => entry.Value);
+        var wanted = TryFlagText(flag, value);
+        return set.DefaultIfEmpty(flag.Default).All(text => text == wanted);
     }
 
     private void Ignore(string key, long line, ConfigNode value)
@@ -222,6 +263,19 @@ internal sealed class ConfigFile
                 line,
                 $"the keys below {key} have no effect: remove this line, and move them to the start of their lines"
             );
+    }
+
+    /// <summary>As <see cref="FlagText"/>, but null for an invalid value.</summary>
+    private string? TryFlagText(ServerFlag flag, ConfigNode value)
+    {
+        try
+        {
+            return FlagText(flag.Name, value.Line, flag, value);
+        }
+        catch (ConfigurationException)
+        {
+            return null;
+        }
     }
 
     /// <summary>The value in the form that the flag accepts.</summary>
@@ -274,6 +328,15 @@ internal sealed class ConfigFile
 
     private ConfigurationException Refusal(long line, string reason) =>
         new(string.Create(CultureInfo.InvariantCulture, $"--config-file: {_path}: line {line}: {reason}"));
+
+    private void Warn(long line, string problem) =>
+        _warnings.Add(string.Create(CultureInfo.InvariantCulture, $"line {line} of the configuration file: {problem}"));
+
+    /// <param name="Key">In lower case, with its blocks.</param>
+    /// <param name="Line">The number of its line.</param>
+    /// <param name="Value">Its value.</param>
+    /// <param name="Problem">What is wrong with the key, and the correction.</param>
+    private sealed record StrayKey(string Key, long Line, ConfigNode Value, string Problem);
 }
 
 /// <summary>The settings of a configuration file.</summary>

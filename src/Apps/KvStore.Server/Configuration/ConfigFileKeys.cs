@@ -66,7 +66,10 @@ internal static class ConfigFileKeys
     /// it.
     /// </summary>
     public static bool HasHarmlessDefault(string key) =>
-        _byKey.TryGetValue(key, out var flag) && (flag.Effect == FlagEffect.Inert || ServerOptions.IsTuning(flag));
+        IsInert(key) || (_byKey.TryGetValue(key, out var flag) && ServerOptions.IsTuning(flag));
+
+    /// <summary>True if the key has no effect, whatever its value.</summary>
+    public static bool IsInert(string key) => _byKey.GetValueOrDefault(key) is { Effect: FlagEffect.Inert };
 
     /// <summary>
     /// Advice for a key in the wrong block, or named like an environment variable. Null for other unknown keys.
@@ -92,6 +95,26 @@ internal static class ConfigFileKeys
             return $"move it to the indented lines below {string.Join(" or ", blocks)}";
         return path != name && FlagOf(name) is not null ? "move it out of the block, to the start of a line" : null;
     }
+
+    /// <summary>The flags that a misplaced or misspelled key may mean. Empty if it means a block.</summary>
+    public static ServerFlag[] FlagsMeantBy(string path)
+    {
+        var name = path[(path.LastIndexOf('.') + 1)..];
+        if (name.StartsWith("etcd_", StringComparison.Ordinal))
+            name = name["etcd_".Length..].Replace('_', '-');
+        if (ServerOptions.Flags.Find(name) is { } named)
+            return [named];
+        var keys = _nested
+            .Where(key => key.EndsWith("." + name, StringComparison.Ordinal))
+            .Append(LikelyIntended(path));
+        return [.. keys.Select(static key => _byKey.GetValueOrDefault(key ?? "")).OfType<ServerFlag>()];
+    }
+
+    /// <summary>True for the durations that etcd does not have. No file of etcd gives them in nanoseconds.</summary>
+    public static bool IsOwnDuration(ServerFlag flag) =>
+        flag == ServerOptions.ScrubIntervalFlag
+        || flag == ServerOptions.ArchiveIntervalFlag
+        || flag == ServerOptions.ReplaceAfterFlag;
 
     public static string? KeyOfFlag(string name) =>
         ServerOptions.Flags.Find(name) is { FileKey.Length: > 0 } flag ? flag.FileKey : null;
