@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
+using KvStore.Primitives;
 using KvStore.Testing;
 using YamlDotNet.RepresentationModel;
 
@@ -82,7 +83,11 @@ public sealed partial class AlertTests
                 ["values"] = input["values"].ToString(),
             });
             // BackupsStopped is about a CronJob, and has no job.
-            var noAlert = new JsonObject { ["expr"] = "count_over_time(ALERTS{job!=\"\"}[1d])", ["eval_time"] = "6h" };
+            var noAlert = new JsonObject
+            {
+                ["expr"] = "count_over_time(ALERTS{job!=\"\"}[1d])",
+                ["eval_time"] = LastMomentOf(test),
+            };
             tests.Add(
                 new JsonObject
                 {
@@ -104,6 +109,13 @@ public sealed partial class AlertTests
         await File.WriteAllTextAsync(folder.Combine("test.yml"), all.ToJsonString());
         var result = await ChildProcess.RunAsync(Checkout.Promtool, ["test", "rules", folder.Combine("test.yml")]);
         result.ExitCode.Should().Be(0, result.Output + result.Errors);
+
+        static string? LastMomentOf(YamlNode test) =>
+            test
+                .AllNodes.OfType<YamlMappingNode>()
+                .Where(static node => node.Children.ContainsKey("eval_time"))
+                .Select(static node => node["eval_time"].ToString())
+                .MaxBy(static moment => GoDuration.TryParse(moment, out var time) ? time : TimeSpan.Zero);
 
         static string OfProxy(string series) =>
             series.Contains("job=\"", StringComparison.Ordinal)
