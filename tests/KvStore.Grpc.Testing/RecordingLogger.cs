@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 
 namespace KvStore.Grpc.Testing;
 
-/// <summary>Keeps what the services or the peer transport log. Thread-safe.</summary>
+/// <summary>Keeps the lines that are logged. Thread-safe.</summary>
 public sealed class RecordingLogger : ILogger
 {
     private readonly ConcurrentQueue<LogLine> _lines = new();
@@ -49,7 +49,12 @@ public sealed class RecordingLogger : ILogger
         Func<TState, Exception?, string> formatter
     )
     {
-        var line = new LogLine(logLevel, formatter(state, exception), state as (string, object?)[] ?? []);
+        var fields = state as (string, object?)[] ?? [];
+        var line = new LogLine(
+            logLevel,
+            formatter(state, exception),
+            exception is null ? fields : [.. fields, ("error", exception)]
+        );
         _lines.Enqueue(line);
         Logged?.Invoke(this, line);
     }

@@ -113,7 +113,6 @@ public sealed class ProxyCacheTests(Members members)
             {
                 Endpoints = [],
                 Channel = new(),
-                OnWarning = (_, _) => { },
                 CacheEntriesMax = 20,
                 CacheBytesMax = 1600,
                 Time = new FakeTimeWithRealTimers(),

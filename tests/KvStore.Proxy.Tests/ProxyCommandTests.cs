@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using KvStore.Protocol.Lock;
 using KvStore.Server;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace KvStore.Proxy.Tests;
 
@@ -318,7 +319,7 @@ public sealed class ProxyCommandTests(Members members)
             )
         );
 
-        var options = await command.PrepareAsync(Serilog.Core.Logger.None, CancellationToken.None);
+        var options = await command.PrepareAsync(NullLogger.Instance, CancellationToken.None);
 
         (
             options.Endpoints.Count,

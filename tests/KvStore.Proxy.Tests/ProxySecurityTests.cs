@@ -4,7 +4,7 @@ using System.Security.Cryptography.X509Certificates;
 using KvStore.Grpc.Client;
 using KvStore.Platform.Linux;
 using KvStore.Server;
-using Serilog.Core;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace KvStore.Proxy.Tests;
 
@@ -166,7 +166,12 @@ public sealed class ProxySecurityTests(Members members) : IDisposable
                 ),
                 GatewayFlags.Addresses,
                 usesTls: false
-            ).FindTargetsAsync(() => new DnsServiceLookup([names.Endpoint]), Ca, Logger.None, CancellationToken.None);
+            ).FindTargetsAsync(
+                () => new DnsServiceLookup([names.Endpoint]),
+                Ca,
+                NullLogger.Instance,
+                CancellationToken.None
+            );
 
         await Awaiting(() => FindAsync("--discovery-srv=forged.test"))
             .Should()

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using KvStore.Grpc.Client;
+using KvStore.Grpc.Testing;
 
 namespace KvStore.Proxy.Tests;
 
@@ -56,9 +57,6 @@ public sealed class TcpGatewayTests
                 RetryDelay = TimeSpan.Zero,
                 ConnectionsMax = 1,
                 StopTime = isInTime ? 2 * Timeouts.Longer : TimeSpan.Zero,
-                OnActivated = _ => { },
-                OnDeactivated = (_, _) => { },
-                OnRefused = _ => { },
             }
         ).RunAsync(listener.Server, stop.Token);
         using var client = await ConnectAsync(listener.LocalEndpoint);
@@ -85,7 +83,7 @@ public sealed class TcpGatewayTests
         listener.Start();
         using var stop = new CancellationTokenSource();
         var stopped = stop.Token.WaitHandle;
-        var reason = new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously);
+        var logger = new RecordingLogger();
         var running = new TcpGateway(
             new TcpGatewayOptions
             {
@@ -97,9 +95,7 @@ public sealed class TcpGatewayTests
                 RetryDelay = TimeSpan.FromHours(1),
                 ConnectionsMax = 1,
                 StopTime = TimeSpan.Zero,
-                OnActivated = _ => { },
-                OnDeactivated = (_, why) => reason.TrySetResult(why),
-                OnRefused = _ => { },
+                Logger = logger,
                 Names = new NameLookup(_ => stopped.WaitOne() ? [] : [IPAddress.Loopback]),
             }
         ).RunAsync(listener.Server, stop.Token);
@@ -108,7 +104,8 @@ public sealed class TcpGatewayTests
 
         await SendAllAsync(client, served);
 
-        (await reason.Task.WaitAsync(Timeouts.Longer)).Should().Be("i/o timeout: the DNS lookup takes too long");
+        var deactivated = await logger.FirstAsync("deactivated endpoint", Timeouts.Longer);
+        deactivated["error"].Should().Be("i/o timeout: the DNS lookup takes too long");
         await stop.CancelAsync();
         await running.WaitAsync(Timeouts.Longer);
     }

@@ -5,12 +5,7 @@ namespace KvStore.Proxy.Tests;
 /// <summary>Tests WatchHub without I/O, with orders of events that real members rarely produce.</summary>
 public sealed class WatchHubTests
 {
-    private static readonly GrpcProxyOptions _options = new()
-    {
-        Endpoints = [],
-        Channel = new(),
-        OnWarning = (_, _) => { },
-    };
+    private static readonly GrpcProxyOptions _options = new() { Endpoints = [], Channel = new() };
 
     /// <summary>
     /// P-2, P-3: every revision has an event, while the proxy's own watches on the members lag or fail at random, and

@@ -1,4 +1,6 @@
 using KvStore.Grpc.Client;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace KvStore.Proxy;
 
@@ -9,8 +11,7 @@ public sealed record GrpcProxyOptions
     /// <summary>The options for connections to members.</summary>
     public required GrpcChannelOptions Channel { get; init; }
 
-    /// <summary>Logs a fixed message and an error. Called on any thread; must not throw.</summary>
-    public required Action<string, string> OnWarning { get; init; }
+    public ILogger Logger { get; init; } = NullLogger.Instance;
 
     /// <summary>Called for each watcher that is refused for lack of memory. Any thread; must not throw.</summary>
     public Action? OnTooManyWatchers { get; init; }

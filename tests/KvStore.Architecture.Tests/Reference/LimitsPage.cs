@@ -6,6 +6,7 @@ using KvStore.Platform;
 using KvStore.Proxy;
 using KvStore.Server;
 using KvStore.StateMachine;
+using Microsoft.Extensions.Logging.Abstractions;
 using static KvStore.Architecture.Tests.Figures;
 
 namespace KvStore.Architecture.Tests;
@@ -69,7 +70,7 @@ internal static class LimitsPage
     private static NodeOptions NodeOf(MemoryBudget budget) => budget.Limit(_node, new EntryLimits());
 
     private static DescriptorBudget DescriptorsOf(int files, MemoryBudget budget) =>
-        DescriptorBudget.Share(files, budget, Serilog.Core.Logger.None);
+        DescriptorBudget.Share(files, budget, NullLogger.Instance);
 
     private static (string, string)[] Requests() =>
         [

@@ -1,18 +1,16 @@
-using System.Collections.Concurrent;
+using KvStore.Grpc.Testing;
 using KvStore.Server;
-using Serilog;
-using Serilog.Core;
-using Serilog.Events;
+using Microsoft.Extensions.Logging;
 
 namespace KvStore.Proxy.Tests;
 
 /// <summary>
 /// Runs a proxy in the test's process, configured by command-line flags. The proxy must log no error.
 /// </summary>
-internal sealed class RunningProxy : IAsyncDisposable, ILogEventSink
+internal sealed class RunningProxy : IAsyncDisposable
 {
     private readonly CancellationTokenSource _stop = new();
-    private readonly ConcurrentQueue<LogEvent> _log = [];
+    private readonly RecordingLogger _log = new();
     private Task _running = Task.CompletedTask;
 
     private RunningProxy() => Client = new TestClient(Address);
@@ -21,7 +19,7 @@ internal sealed class RunningProxy : IAsyncDisposable, ILogEventSink
 
     public TestClient Client { get; }
 
-    public IEnumerable<string> Log => _log.Select(line => line.MessageTemplate.Text);
+    public IEnumerable<string> Log => _log.Lines.Select(line => line.Message);
 
     public static Task<RunningProxy> GrpcAsync(string endpoints, params string[] flags) =>
         GrpcAsync(endpoints, options => options, flags);
@@ -75,8 +73,6 @@ internal sealed class RunningProxy : IAsyncDisposable, ILogEventSink
     public Task UntilMetricAsync(string name, double value) =>
         Until.TrueAsync(async () => await MetricAsync(name) == value, what: $"{name} is {value}");
 
-    public void Emit(LogEvent logEvent) => _log.Enqueue(logEvent);
-
     public Task StopAsync()
     {
         _stop.Cancel();
@@ -88,22 +84,14 @@ internal sealed class RunningProxy : IAsyncDisposable, ILogEventSink
         Client.Dispose();
         await StopAsync();
         _stop.Dispose();
-        _log.Where(line => line.Level >= LogEventLevel.Error)
-            .Select(line => $"{line.MessageTemplate.Text}: {line.Exception}")
-            .Should()
-            .BeEmpty();
+        _log.Lines.Where(line => line.Level >= LogLevel.Error).Select(line => line.Text).Should().BeEmpty();
     }
 
     private static async Task<RunningProxy> StartAsync(Func<string, ILogger, Action, CancellationToken, Task> run)
     {
         var proxy = new RunningProxy();
         var ready = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        var logger = new LoggerConfiguration()
-            .MinimumLevel.Debug()
-            .MinimumLevel.Override("Microsoft", LogEventLevel.Fatal)
-            .WriteTo.Sink(proxy)
-            .CreateLogger();
-        proxy._running = Task.Run(() => run(proxy.Address, logger, ready.SetResult, proxy._stop.Token));
+        proxy._running = Task.Run(() => run(proxy.Address, proxy._log, ready.SetResult, proxy._stop.Token));
         await await Task.WhenAny(ready.Task, proxy._running).WaitAsync(Timeouts.Longer);
         return proxy;
     }

@@ -1,7 +1,6 @@
 using System.Runtime.Versioning;
 using System.Text;
 using KvStore.Testing;
-using Serilog.Core;
 
 namespace KvStore.Server.Tests;
 
@@ -19,7 +18,7 @@ public sealed class AuditFileTests : IDisposable
             _folder.Combine("audit.log"),
             new LogRotation { FileBytesMax = 5, BackupsMax = 2 },
             SteppingTime(),
-            Logger.None
+            NullLogger.Instance
         );
         foreach (var letter in "abcdefg")
             file.Append([(byte)letter, (byte)'\n']);
@@ -33,7 +32,7 @@ public sealed class AuditFileTests : IDisposable
     public void Sync_CoversTheNameOfANewFile_Once()
     {
         var path = _folder.Combine("audit.log");
-        var file = new AuditFile(path, new LogRotation(), SteppingTime(), Logger.None);
+        var file = new AuditFile(path, new LogRotation(), SteppingTime(), NullLogger.Instance);
         using var events = new DirectoryEvents(_folder.Path);
         for (var files = 0; files < 2; files++)
         {
@@ -55,7 +54,7 @@ public sealed class AuditFileTests : IDisposable
             _folder.Combine("audit.log"),
             new LogRotation { FileBytesMax = 2, Compresses = true },
             SteppingTime(),
-            Logger.None
+            NullLogger.Instance
         );
         using var events = new DirectoryEvents(_folder.Path);
         file.Append("a\n"u8);
@@ -87,12 +86,11 @@ public sealed class AuditFileTests : IDisposable
     public async Task FailedRotation_IsLoggedOnce_LosesNoLine_AndIsRepeated()
     {
         var lines = new LoggedLines();
-        using var logger = lines.CreateLogger();
         var file = new AuditFile(
             _folder.Combine("audit.log"),
             new LogRotation { FileBytesMax = 2 },
             SteppingTime(),
-            logger
+            lines.Logger
         );
         // Occupy the file names that the first two attempts at rotation will choose.
         foreach (var second in "12")
@@ -113,9 +111,13 @@ public sealed class AuditFileTests : IDisposable
     public void DeletedDirectory_IsLoggedOnce_AndTheFileComesBackWithIt()
     {
         var lines = new LoggedLines();
-        using var logger = lines.CreateLogger();
         var directory = Directory.CreateDirectory(_folder.Combine("logs"));
-        var file = new AuditFile(_folder.Combine("logs/audit.log"), new LogRotation(), TimeProvider.System, logger);
+        var file = new AuditFile(
+            _folder.Combine("logs/audit.log"),
+            new LogRotation(),
+            TimeProvider.System,
+            lines.Logger
+        );
         directory.Delete(recursive: true);
         for (var i = 0; i < 3; i++)
             Invoking(() => file.Append("a\n"u8)).Should().Throw<IOException>();
@@ -131,7 +133,9 @@ public sealed class AuditFileTests : IDisposable
     [InlineData("", "it is a directory")]
     [InlineData("/dev/null", "name a regular file")]
     public void BadPath_StopsTheStart(string name, string cause) =>
-        Invoking(() => new AuditFile(_folder.Combine(name), new LogRotation(), TimeProvider.System, Logger.None))
+        Invoking(() =>
+                new AuditFile(_folder.Combine(name), new LogRotation(), TimeProvider.System, NullLogger.Instance)
+            )
             .Should()
             .Throw<StartException>()
             .WithMessage($"--audit-log: cannot write {_folder.Combine(name)}: *{cause}*");

@@ -1,7 +1,6 @@
 using System.Text;
 using System.Text.Json.Nodes;
 using KvStore.Testing;
-using Serilog.Core;
 
 namespace KvStore.Server.Tests;
 
@@ -93,7 +92,7 @@ public sealed class AuditOutputTests
         {
             var written = new List<byte>();
             var room = failsAt;
-            var output = new AuditOutput(WriteOneByte, Logger.None);
+            var output = new AuditOutput(WriteOneByte, NullLogger.Instance);
             Invoking(() => output.Append("one\ntwo\n"u8)).Should().Throw<IOException>();
             room = int.MaxValue;
             output.Append("one\ntwo\nthree\n"u8);

@@ -1,8 +1,6 @@
+using KvStore.Grpc.Testing;
 using KvStore.Platform.Linux;
 using KvStore.Testing;
-using Serilog;
-using Serilog.Core;
-using Serilog.Events;
 
 namespace KvStore.Server.Tests;
 
@@ -13,10 +11,7 @@ public sealed class SrvDiscoveryTests : IDisposable
         "no name server answers for _etcd-server._tcp.example.com: the name server answered with code 2";
 
     private readonly NameServer _names = new();
-    private readonly Lines _lines = new();
-    private readonly ILogger _logger;
-
-    public SrvDiscoveryTests() => _logger = new LoggerConfiguration().WriteTo.Sink(_lines).CreateLogger();
+    private readonly RecordingLogger _logger = new();
 
     private DnsServiceLookup Lookup => new([_names.Endpoint]);
 
@@ -129,7 +124,7 @@ public sealed class SrvDiscoveryTests : IDisposable
         _names.Add("_etcd-server._tcp.example.com", ("127.0.0.1", 2380));
         var cluster = await FindAsync("--initial-advertise-peer-urls=http://127.0.0.1:2380");
         cluster["m1"].Should().Equal("http://127.0.0.1:2380");
-        _lines.Written.Should().Equal(Retry("1s"), Retry("2s"));
+        ShouldHavePausedForSeconds(1, 2);
     }
 
     [Fact]
@@ -138,11 +133,9 @@ public sealed class SrvDiscoveryTests : IDisposable
         _names.RefusedFirst = int.MaxValue;
         var exception = (await Awaiting(() => FindAsync()).Should().ThrowExactlyAsync<StartException>()).Which;
         exception.Message.Should().Be("--discovery-srv: example.com has no SRV records of members: " + Refused);
-        _lines.Written.Should().Equal(Retry("1s"), Retry("2s"), Retry("4s"), Retry("8s"), Retry("15s"));
+        ShouldHavePausedForSeconds(1, 2, 4, 8, 15);
         _names.Asked.Should().Be(6 * 4);
     }
-
-    private static string Retry(string pause) => $"failed to resolve during SRV discovery: \"{Refused}\" \"{pause}\"";
 
     private Task<IReadOnlyDictionary<string, IReadOnlyList<string>>> FindAsync(params string[] further)
     {
@@ -157,13 +150,13 @@ public sealed class SrvDiscoveryTests : IDisposable
             .WaitAsync(Timeouts.Shortest);
     }
 
-    private sealed class Lines : ILogEventSink
-    {
-        public List<string> Written { get; } = [];
-
-        public void Emit(LogEvent logEvent) =>
-            Written.Add(
-                $"{logEvent.MessageTemplate.Text}: {logEvent.Properties["error"]} {logEvent.Properties["backoff"]}"
+    private void ShouldHavePausedForSeconds(params int[] pauses) =>
+        _logger
+            .Lines.Select(static line => (line.Message, line["error"], line["backoff"]))
+            .Should()
+            .Equal(
+                pauses.Select(static pause =>
+                    ("failed to resolve during SRV discovery", (object?)Refused, (object?)TimeSpan.FromSeconds(pause))
+                )
             );
-    }
 }

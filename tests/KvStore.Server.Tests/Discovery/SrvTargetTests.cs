@@ -1,6 +1,5 @@
 using KvStore.Platform.Linux;
 using KvStore.Testing;
-using Serilog;
 
 namespace KvStore.Server.Tests;
 
@@ -32,8 +31,11 @@ public sealed class SrvTargetTests
                 new Dictionary<string, string>()
             )
         );
-        using var logger = new LoggerConfiguration().CreateLogger();
-        var cluster = await new SrvDiscovery(new DnsServiceLookup([names.Endpoint]), logger, TimeProvider.System)
+        var cluster = await new SrvDiscovery(
+            new DnsServiceLookup([names.Endpoint]),
+            NullLogger.Instance,
+            TimeProvider.System
+        )
             .FindAsync(options, options.DiscoveryDomain!, CancellationToken.None)
             .WaitAsync(TimeSpan.FromSeconds(20));
         cluster.Should().ContainSingle().Which.Value.Should().Equal(advertised);

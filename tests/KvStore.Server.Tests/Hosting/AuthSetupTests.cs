@@ -1,14 +1,12 @@
 using KvStore.Api;
-using Serilog;
-using Serilog.Core;
-using Serilog.Events;
+using KvStore.Grpc.Testing;
 
 namespace KvStore.Server.Tests;
 
 public sealed class AuthSetupTests
 {
     private readonly FakeTimeProvider _clock = new();
-    private readonly Lines _lines = new();
+    private readonly RecordingLogger _logger = new();
 
     [Theory]
     [InlineData(128, 1)]
@@ -18,24 +16,13 @@ public sealed class AuthSetupTests
         var settings = Settings.Join(ServerCommandLine.Read([]), new Dictionary<string, string>());
         var memory = new MemoryBudget { Bytes = mebibytes << 20, IsLimited = true };
         var options = ServerOptionsReader.Read(settings) with { Memory = memory };
-        using var auth = new AuthSetup(options, new LoggerConfiguration().WriteTo.Sink(_lines).CreateLogger(), _clock);
+        using var auth = new AuthSetup(options, _logger, _clock);
 
         for (var i = 0; i <= SimpleTokens.CountMaxDefault; i++)
             auth.Assignments.Assign("user", $"token.{i}");
 
         var areAllKept = ((SimpleTokens)auth.Assignments).Count > SimpleTokens.CountMaxDefault;
         areAllKept.Should().Be(evictions == 0);
-        _lines.Evictions.Should().Be(evictions);
-    }
-
-    private sealed class Lines : ILogEventSink
-    {
-        public int Evictions { get; private set; }
-
-        public void Emit(LogEvent logEvent)
-        {
-            if (logEvent.MessageTemplate.Text.StartsWith("too many simple tokens", StringComparison.Ordinal))
-                Evictions++;
-        }
+        _logger.With("too many simple tokens").Should().HaveCount(evictions);
     }
 }

@@ -18,10 +18,9 @@ public sealed class CertificateExpiryTests
         var lines = new LoggedLines();
         var time = new RecordingFakeTime();
         time.SetUtcNow(_now);
-        using var logger = lines.CreateLogger();
         var expiry = new CertificateExpiry(
             [(file, new TlsMaterialSource(new TlsFiles(file, file, null, null)))],
-            logger,
+            lines.Logger,
             time
         );
         _ = expiry.RunAsync(CancellationToken.None);
@@ -101,7 +100,6 @@ public sealed class CertificateExpiryTests
         var own = Write(folder.Combine("own.pem"), _now.AddDays(365));
         var authorities = Write(folder.Combine("ca.pem"), _now.AddDays(365));
         var lines = new LoggedLines();
-        using var logger = lines.CreateLogger();
         const string Url = "https://127.0.0.1:2379";
         string[] flags =
         [
@@ -119,7 +117,7 @@ public sealed class CertificateExpiryTests
         var options = ServerOptionsReader.Read(
             Settings.Join(ServerCommandLine.Read(flags), new Dictionary<string, string>())
         );
-        var listener = TlsSetup.ForListener(options, options.ClientTls, "client", logger)!;
+        var listener = TlsSetup.ForListener(options, options.ClientTls, "client", lines.Logger)!;
         var source = new TlsMaterialSource(
             new TlsFiles(own, own, authorities, null),
             listener.OnUnreadable,

@@ -13,7 +13,7 @@ public sealed class ConnectionEndTests : IAsyncLifetime
 {
     private readonly ListenSockets _sockets = new(
         sharesPorts: false,
-        new AnyAddress(isIpv4Only: false, Serilog.Core.Logger.None)
+        new AnyAddress(isIpv4Only: false, NullLogger.Instance)
     );
     private readonly TaskCompletionSource<Socket> _begun = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private WebApplication _listener = null!;
@@ -40,7 +40,7 @@ public sealed class ConnectionEndTests : IAsyncLifetime
                 }),
             Connections = new ConnectionLimit(10, TimeProvider.System),
         };
-        _listener = await Listeners.StartAsync(_sockets, options, Serilog.Core.Logger.None);
+        _listener = await Listeners.StartAsync(_sockets, options, NullLogger.Instance);
     }
 
     public async ValueTask DisposeAsync()

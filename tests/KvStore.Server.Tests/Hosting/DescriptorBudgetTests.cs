@@ -1,5 +1,3 @@
-using Serilog.Core;
-
 namespace KvStore.Server.Tests;
 
 public sealed class DescriptorBudgetTests
@@ -14,7 +12,7 @@ public sealed class DescriptorBudgetTests
     [InlineData(65536, 60000)]
     public void Share_OfALimit_LeavesClientsMostOfIt(int limit, int clientsMin)
     {
-        var budget = DescriptorBudget.Share(limit, MemoryOf(mebibytes: 8192), Logger.None);
+        var budget = DescriptorBudget.Share(limit, MemoryOf(mebibytes: 8192), NullLogger.Instance);
         budget.Clients.Max.Should().BeInRange(clientsMin, limit);
         var given = budget.Clients.Max + budget.Peers.Max + budget.Metrics.Max + budget.StoreFiles + budget.HeldFiles;
         given.Should().BeInRange(1, limit - 300);
@@ -23,7 +21,7 @@ public sealed class DescriptorBudgetTests
     [Fact]
     public void Share_OfTooLowALimit_IsRefused()
     {
-        var refusal = Invoking(() => DescriptorBudget.Share(512, MemoryOf(mebibytes: 8192), Logger.None))
+        var refusal = Invoking(() => DescriptorBudget.Share(512, MemoryOf(mebibytes: 8192), NullLogger.Instance))
             .Should()
             .ThrowExactly<StartException>()
             .Which;
@@ -36,7 +34,7 @@ public sealed class DescriptorBudgetTests
     [InlineData(65536, 1024, 280)]
     [InlineData(65536, 8192, 1024)]
     public void MetricsConnections_GrowWithDescriptorsAndMemory(int limit, long mebibytes, int expected) =>
-        DescriptorBudget.Share(limit, MemoryOf(mebibytes), Logger.None).Metrics.Max.Should().Be(expected);
+        DescriptorBudget.Share(limit, MemoryOf(mebibytes), NullLogger.Instance).Metrics.Max.Should().Be(expected);
 
     private static MemoryBudget MemoryOf(long mebibytes) => new() { Bytes = mebibytes << 20, IsLimited = true };
 }

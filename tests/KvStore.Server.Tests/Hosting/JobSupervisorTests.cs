@@ -1,6 +1,5 @@
 using KvStore.Api;
 using KvStore.Testing;
-using Serilog.Core;
 
 namespace KvStore.Server.Tests;
 
@@ -9,21 +8,12 @@ public sealed class JobSupervisorTests : IDisposable
     private readonly LoggedLines _lines = new();
     private readonly RecordingFakeTime _time = new();
     private readonly CancellationTokenSource _stopping = new();
-    private readonly Logger _logger;
     private readonly JobSupervisor _jobs;
     private int _runs;
 
-    public JobSupervisorTests()
-    {
-        _logger = _lines.CreateLogger();
-        _jobs = new JobSupervisor(_logger, _time);
-    }
+    public JobSupervisorTests() => _jobs = new JobSupervisor(_lines.Logger, _time);
 
-    public void Dispose()
-    {
-        _stopping.Dispose();
-        _logger.Dispose();
-    }
+    public void Dispose() => _stopping.Dispose();
 
     [Fact]
     public async Task Job_ThatThrowsOnce_IsLoggedCountedAndRunsAgain()

@@ -10,7 +10,7 @@ public sealed class ListenSocketsTests
     {
         using var sockets = new ListenSockets(
             sharesPorts: false,
-            new AnyAddress(isIpv4Only: false, Serilog.Core.Logger.None)
+            new AnyAddress(isIpv4Only: false, NullLogger.Instance)
         );
         sockets.Bind("listen-client-urls", [ServerUrl.Parse("listen-client-urls", "http://127.0.0.1:0")]);
         sockets.Bind("listen-peer-urls", [ServerUrl.Parse("listen-peer-urls", "http://127.0.0.1:0")]);
@@ -25,7 +25,7 @@ public sealed class ListenSocketsTests
     {
         using var sockets = new ListenSockets(
             sharesPorts: true,
-            new AnyAddress(isIpv4Only: false, Serilog.Core.Logger.None)
+            new AnyAddress(isIpv4Only: false, NullLogger.Instance)
         );
         var address = new IPEndPoint(IPAddress.Loopback, Testing.FreePorts.Take(1)[0]);
         sockets.Bind("listen-client-urls", [ServerUrl.Parse("listen-client-urls", $"http://{address}")]);

@@ -18,7 +18,7 @@ public sealed class CatchUpLogTests : ILogEventSink
     [Fact]
     public void Progress_IsLoggedEveryTenSeconds_AndNewsAtOnce()
     {
-        using var logger = new LoggerConfiguration().WriteTo.Sink(this).CreateLogger();
+        using var logger = new ProcessLog(new LoggerConfiguration().WriteTo.Sink(this).CreateLogger());
         var log = new CatchUpLog(logger);
         var sound = new CatchUp(new MemberId(0xb), CatchUpStage.Log)
         {

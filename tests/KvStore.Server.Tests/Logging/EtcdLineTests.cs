@@ -1,8 +1,6 @@
+using KvStore.Grpc.Testing;
 using KvStore.Primitives;
 using KvStore.Testing;
-using Serilog;
-using Serilog.Core;
-using Serilog.Events;
 
 namespace KvStore.Server.Tests;
 
@@ -10,48 +8,43 @@ namespace KvStore.Server.Tests;
 /// Tests that KvStore logs etcd's line for the same event, because alerts and runbooks search for those lines.
 /// </summary>
 [Trait("Tier", "e2e")]
-public sealed class EtcdLineTests : ILogEventSink
+public sealed class EtcdLineTests
 {
-    private readonly List<string> _lines = [];
-
-    void ILogEventSink.Emit(LogEvent logEvent) =>
-        _lines.Add(
-            $"{logEvent.RenderMessage()} {string.Join(' ', logEvent.Properties.OrderBy(field => field.Key, StringComparer.Ordinal).Select(field => $"{field.Key}={field.Value}"))}"
-        );
+    private readonly RecordingLogger _logger = new();
 
     [Fact]
     public void Leader_WithoutAQuorum()
     {
-        using var logger = new LoggerConfiguration().WriteTo.Sink(this).CreateLogger();
-        new TraceLog(logger).Emit(new TraceEvent(TraceKind.SteppedDownWithoutQuorum, 7));
-        _lines
+        new TraceLog(_logger).Emit(new TraceEvent(TraceKind.SteppedDownWithoutQuorum, 7));
+        _logger
+            .Lines.Select(static line => line.Text)
             .Should()
             .Equal(
-                "stepped down to follower since quorum is not active term=7",
-                "stepped down: no answer from a majority for one election timeout term=7"
+                "Warning: stepped down to follower since quorum is not active term=7",
+                "Warning: stepped down: no answer from a majority for one election timeout term=7"
             );
     }
 
     [Fact]
     public void Snapshots_AndCompactions()
     {
-        using var logger = new LoggerConfiguration().WriteTo.Sink(this).CreateLogger();
-        var log = new TraceLog(logger);
+        var log = new TraceLog(_logger);
         log.Emit(new TraceEvent(TraceKind.SnapshotReceiveStarted, 0xb, 300));
         log.Emit(new TraceEvent(TraceKind.SnapshotReceiveFinished, 300, 4096, Detail: ""));
         log.Emit(new TraceEvent(TraceKind.SnapshotReceiveFinished, 400, 7, Detail: "stalled"));
         log.Emit(new TraceEvent(TraceKind.SnapshotSendStarted, 0xb, 300));
         log.Emit(new TraceEvent(TraceKind.SnapshotSendFinished, 0xb, 300, Detail: ""));
         log.Emit(new TraceEvent(TraceKind.CompactionFinished, 9, 7));
-        _lines
+        _logger
+            .Lines.Select(static line => line.Text)
             .Should()
             .Equal(
-                "receiving database snapshot incoming-snapshot-index=300 remote-snapshot-sender-id=\"b\"",
-                "received and saved database snapshot incoming-snapshot-index=300 incoming-snapshot-size-bytes=4096",
-                "failed to save incoming database snapshot error=\"stalled\" incoming-snapshot-index=400 incoming-snapshot-size-bytes=7",
-                "sending database snapshot remote-peer-id=\"b\" snapshot-index=300",
-                "sent database snapshot remote-peer-id=\"b\" snapshot-index=300",
-                "finished scheduled compaction compact-revision=9 removed=7"
+                "Information: receiving database snapshot remote-snapshot-sender-id=b incoming-snapshot-index=300",
+                "Information: received and saved database snapshot incoming-snapshot-index=300 incoming-snapshot-size-bytes=4096",
+                "Warning: failed to save incoming database snapshot incoming-snapshot-index=400 incoming-snapshot-size-bytes=7 error=stalled",
+                "Information: sending database snapshot snapshot-index=300 remote-peer-id=b",
+                "Information: sent database snapshot snapshot-index=300 remote-peer-id=b",
+                "Information: finished scheduled compaction compact-revision=9 removed=7"
             );
     }
 

@@ -11,8 +11,7 @@ public sealed class LateHeartbeatLogTests
     {
         const int LateSeconds = 100;
         var lines = new LoggedLines();
-        using var logger = lines.CreateLogger();
-        var log = new LateHeartbeatLog(logger, TimeSpan.FromMilliseconds(100));
+        var log = new LateHeartbeatLog(lines.Logger, TimeSpan.FromMilliseconds(100));
 
         for (var second = 1; second <= 3 * LateSeconds; second++)
         {

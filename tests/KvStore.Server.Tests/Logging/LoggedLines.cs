@@ -9,7 +9,7 @@ internal sealed class LoggedLines : ILogEventSink
 {
     private readonly List<string> _lines = [];
 
-    public Logger CreateLogger() => new LoggerConfiguration().WriteTo.Sink(this).CreateLogger();
+    public ProcessLog Logger => field ??= new(new LoggerConfiguration().WriteTo.Sink(this).CreateLogger());
 
     public void Emit(LogEvent logEvent)
     {

@@ -27,8 +27,7 @@ public sealed class QuorumLogTests
     [Fact]
     public void NoLeader_IsLoggedAfterThreeElectionTimeouts_AndRepeatedUntilThereIsOne()
     {
-        using var logger = _lines.CreateLogger();
-        var log = new QuorumLog(logger, TimeSpan.FromSeconds(1), static _ => null);
+        var log = new QuorumLog(_lines.Logger, TimeSpan.FromSeconds(1), static _ => null);
         var logged = new List<int>();
         for (var second = 0; second < 70; second++)
         {
@@ -47,8 +46,7 @@ public sealed class QuorumLogTests
     [InlineData(2, "no leader, although", "[\"3=http://m3:2380\"]", 2)]
     public void Line_NamesTheMissingVoters(int connected, string message, string missing, int reachable)
     {
-        using var logger = _lines.CreateLogger();
-        var log = new QuorumLog(logger, TimeSpan.FromSeconds(1), member =>
+        var log = new QuorumLog(_lines.Logger, TimeSpan.FromSeconds(1), member =>
             member.Value == (ulong)connected ? TimeSpan.Zero : null
         );
         log.OnTick(At(0), _leaderless);
@@ -64,8 +62,7 @@ public sealed class QuorumLogTests
     [Fact]
     public void Voter_ThatIsConnectedButSilent_IsMissing()
     {
-        using var logger = _lines.CreateLogger();
-        var log = new QuorumLog(logger, TimeSpan.FromSeconds(1), static _ => TimeSpan.FromHours(1));
+        var log = new QuorumLog(_lines.Logger, TimeSpan.FromSeconds(1), static _ => TimeSpan.FromHours(1));
         log.OnTick(At(0), _leaderless);
         log.OnProbeAnswered(new MemberId(2), At(0));
         log.OnProbeAnswered(new MemberId(3), At(8));

@@ -1,7 +1,6 @@
 using KvStore.Api;
 using KvStore.Grpc.Server;
 using KvStore.Node;
-using Microsoft.Extensions.Logging.Abstractions;
 
 namespace KvStore.Server.Tests;
 
@@ -37,8 +36,7 @@ public sealed class SlowRequestsTests
     /// </summary>
     private int Apply(TimeSpan limit, TimeSpan took)
     {
-        using var logger = _lines.CreateLogger();
-        var slow = new SlowRequests(limit, callLimit: TimeSpan.Zero, _refusals, _time, logger);
+        var slow = new SlowRequests(limit, callLimit: TimeSpan.Zero, _refusals, _time, _lines.Logger);
         for (var i = 0; i < 1000; i++)
         {
             slow.OnStoreWritten(took);

@@ -10,8 +10,7 @@ public sealed class StallLogTests
     [Fact]
     public void Stall_IsLoggedAtOnce_RepeatedWhileItLasts_AndEnded()
     {
-        using var logger = _lines.CreateLogger();
-        var log = new StallLog(logger);
+        var log = new StallLog(_lines.Logger);
         var logged = new SortedDictionary<int, string>();
         for (var second = 0; second < 60; second++)
         {

@@ -2,7 +2,6 @@ using System.Diagnostics;
 using KvStore.Archive;
 using KvStore.Archive.Stores;
 using KvStore.Grpc;
-using Serilog;
 
 namespace KvStore.Server;
 

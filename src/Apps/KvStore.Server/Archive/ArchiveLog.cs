@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using KvStore.Archive;
-using Serilog;
 
 namespace KvStore.Server;
 

@@ -7,7 +7,6 @@ using KvStore.PeerTransport;
 using KvStore.Platform.Linux;
 using KvStore.Primitives;
 using KvStore.Protocol.Archives;
-using Serilog;
 
 namespace KvStore.Server;
 

@@ -1,6 +1,5 @@
 using KvStore.Api;
 using KvStore.Platform.Linux;
-using Serilog;
 
 namespace KvStore.Server;
 
@@ -141,7 +140,6 @@ internal sealed class AuditFile : IAuditFile
     {
         if (!fails)
             _logger.Fail(
-                null,
                 "cannot write the audit log; check its disk and directory",
                 ("path", _path),
                 ("error", failure.Message)

@@ -1,5 +1,4 @@
 using KvStore.Api;
-using Serilog;
 
 namespace KvStore.Server;
 
@@ -41,7 +40,6 @@ internal sealed class AuditLog : IDisposable
         _queue.Dispose();
         if (Counts is { QueuedBytes: > 0 } counts)
             _logger.Fail(
-                null,
                 "could not write the last lines of the audit log; they are lost",
                 ("lost-bytes", counts.QueuedBytes),
                 ("dropped-lines", counts.Dropped)

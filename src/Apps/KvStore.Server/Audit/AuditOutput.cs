@@ -1,6 +1,5 @@
 using KvStore.Api;
 using KvStore.Platform.Linux;
-using Serilog;
 
 namespace KvStore.Server;
 
@@ -48,7 +47,6 @@ internal sealed class AuditOutput(Func<ReadOnlySpan<byte>, int> write, ILogger l
         {
             if (!_fails)
                 logger.Fail(
-                    null,
                     $"cannot write the audit log; check the reader of {Describe(Name)}",
                     ("error", failure.Message)
                 );

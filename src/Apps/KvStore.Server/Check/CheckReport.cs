@@ -1,6 +1,5 @@
 using System.Globalization;
 using KvStore.Platform;
-using Serilog;
 using Serilog.Core;
 using Serilog.Events;
 
@@ -14,7 +13,10 @@ internal sealed class CheckReport : ILogEventSink
     private readonly List<string> _errors = [];
     private readonly List<string> _warnings = [];
 
-    public CheckReport() => Logger = new LoggerConfiguration().MinimumLevel.Warning().WriteTo.Sink(this).CreateLogger();
+    public CheckReport() =>
+        Logger = new ProcessLog(
+            new Serilog.LoggerConfiguration().MinimumLevel.Warning().WriteTo.Sink(this).CreateLogger()
+        );
 
     public ILogger Logger { get; }
 

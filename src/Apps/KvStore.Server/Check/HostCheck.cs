@@ -3,6 +3,7 @@ using KvStore.EtcdFormat;
 using KvStore.Node;
 using KvStore.Platform;
 using KvStore.Platform.Linux;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace KvStore.Server;
 
@@ -101,7 +102,7 @@ internal sealed class HostCheck(ServerOptions options, string? unitFile, CheckRe
         CheckAdvertised("initial-advertise-peer-urls", options.AdvertisePeer, [.. options.ListenPeer]);
         using var sockets = new ListenSockets(
             options.SharesPorts,
-            new AnyAddress(options.ListensOnIpv4Only, Serilog.Core.Logger.None)
+            new AnyAddress(options.ListensOnIpv4Only, NullLogger.Instance)
         );
         foreach (var (flag, urls) in KvServer.ListenersOf(options))
         {

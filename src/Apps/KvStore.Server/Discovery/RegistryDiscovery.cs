@@ -2,7 +2,6 @@ using System.Globalization;
 using KvStore.Grpc;
 using KvStore.Node;
 using KvStore.Primitives;
-using Serilog;
 
 namespace KvStore.Server;
 

@@ -3,7 +3,6 @@ using System.Net;
 using System.Net.Sockets;
 using KvStore.Grpc;
 using KvStore.Platform.Linux;
-using Serilog;
 
 namespace KvStore.Server;
 

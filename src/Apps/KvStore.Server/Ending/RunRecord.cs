@@ -3,7 +3,6 @@ using KvStore.Api;
 using KvStore.Grpc;
 using KvStore.Platform;
 using KvStore.Platform.Linux;
-using Serilog;
 
 namespace KvStore.Server;
 

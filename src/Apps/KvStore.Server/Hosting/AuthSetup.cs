@@ -1,6 +1,5 @@
 using KvStore.Api;
 using KvStore.StateMachine;
-using Serilog;
 
 namespace KvStore.Server;
 
@@ -25,10 +24,7 @@ internal sealed class AuthSetup : IDisposable
         if (auth.SigningKey is { } key)
             _signed = new JwtTokens(key, time, auth.SignedLifetime);
         else
-            _simple = new SimpleTokens(time, auth.SimpleLifetime, options.Memory.Tokens())
-            {
-                Logger = new EdgeLogger(logger),
-            };
+            _simple = new SimpleTokens(time, auth.SimpleLifetime, options.Memory.Tokens()) { Logger = logger };
         if (auth.BcryptCostIsCorrected)
             logger.Warn("invalid --bcrypt-cost; using the default", ("cost", auth.BcryptCost));
         Security = new CallerSecurity

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using KvStore.Api;
 using KvStore.Grpc;
-using Serilog;
 
 namespace KvStore.Server;
 

@@ -4,7 +4,6 @@ using KvStore.Node;
 using KvStore.Platform;
 using KvStore.Platform.Linux;
 using KvStore.RocksDb;
-using Serilog;
 
 namespace KvStore.Server;
 

@@ -2,8 +2,6 @@ using System.Diagnostics.CodeAnalysis;
 using KvStore.Grpc.Server;
 using KvStore.Platform;
 using KvStore.Platform.Linux;
-using Serilog;
-using Serilog.Events;
 
 namespace KvStore.Server;
 
@@ -100,7 +98,7 @@ internal static class MemberProcess
     /// </summary>
     public static void CatchAllFaults(ServerOptions options, ILogger logger)
     {
-        _logsErrorsToStandardError = LogSetup.WritesToStandardError(options) && logger.IsEnabled(LogEventLevel.Error);
+        _logsErrorsToStandardError = LogSetup.WritesToStandardError(options) && logger.IsEnabled(LogLevel.Error);
         AppDomain.CurrentDomain.UnhandledException += (_, unhandled) =>
             Crash(logger, Thread.CurrentThread.Name ?? "main", (Exception)unhandled.ExceptionObject);
         FatalSignals.Prepare();
@@ -152,7 +150,7 @@ internal static class MemberProcess
         };
         // The operator needs only the path and the reason, not a stack trace.
         if (exception is StorageException)
-            logger.Fail(null, message, ("lane", lane), ("error", exception.Message));
+            logger.Fail(message, ("lane", lane), ("error", exception.Message));
         else
             logger.Fail(exception, message, ("lane", lane));
         var detail = exception is StorageException ? exception.Message : exception.ToString();

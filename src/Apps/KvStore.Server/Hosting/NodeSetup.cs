@@ -2,7 +2,6 @@ using KvStore.EtcdFormat;
 using KvStore.Node;
 using KvStore.Platform.Linux;
 using KvStore.RocksDb;
-using Serilog;
 
 namespace KvStore.Server;
 
@@ -107,7 +106,7 @@ internal static class NodeSetup
             TakeoverFiles.MarkCopied(parts.Files, AsGiven(parts.Options));
         var donor = ("from", fetch.Donor.ToString());
         if (!fetch.TryInstall(parts.Files, stores, DirectoriesInUse(parts), out var old))
-            parts.Logger.Fail(null, "cannot use the store of a peer", donor, ("reason", fetch.Problem));
+            parts.Logger.Fail("cannot use the store of a peer", donor, ("reason", fetch.Problem));
         else if (fetch.Cause == RepairCause.Damage)
             parts.Logger.Warn(
                 "replaced the damaged store with that of a peer; check the disk",

@@ -1,7 +1,6 @@
 using KvStore.Api;
 using KvStore.Platform;
 using KvStore.Platform.Linux;
-using Serilog;
 
 namespace KvStore.Server;
 

@@ -1,6 +1,5 @@
 using KvStore.Api;
 using KvStore.Node;
-using Serilog;
 
 namespace KvStore.Server;
 

@@ -1,8 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.InteropServices;
 using KvStore.Platform.Linux;
-using Serilog;
-using Serilog.Core;
 
 namespace KvStore.Server;
 
@@ -28,7 +26,7 @@ internal sealed class ProcessStop : IDisposable
     private readonly CancellationTokenSource _asked = new();
     private readonly PosixSignalRegistration[] _signals;
     private readonly Lock _lock = new();
-    private volatile Logger? _logger;
+    private volatile ProcessLog? _logger;
     private PosixSignal? _first;
     private int _isDeadlineStarted;
     private int _isClosing;

@@ -4,7 +4,6 @@ using KvStore.Platform;
 using KvStore.Platform.Linux;
 using KvStore.Primitives;
 using KvStore.RocksDb;
-using Serilog;
 
 namespace KvStore.Server;
 
@@ -23,7 +22,7 @@ internal sealed class ServerParts
         Sockets = new ListenSockets(options.SharesPorts, new AnyAddress(options.ListensOnIpv4Only, logger));
         Descriptors = DescriptorBudget.Of(options.Memory, logger);
         Probes = new StartProbes(options, Sockets, Descriptors, logger);
-        var refusals = new LoadRefusals(TimeProvider.System, new EdgeLogger(logger));
+        var refusals = new LoadRefusals(TimeProvider.System, logger);
         Memory = new MemberMemory(options.Memory, refusals, logger);
         Lanes = new ThreadLaneFactory(OnLaneFailed);
         Api = options.Memory.Limit(ApiOptionsOf(options, refusals, logger), Memory.Entries);
@@ -124,7 +123,7 @@ internal sealed class ServerParts
                 : new() { LeaderPriority = (uint)options.LeaderPriority, Zone = options.Zone },
             Machine = options.Machine,
             SharedSettings = SharedSettings.Of(options, Environment.GetEnvironmentVariables().Keys.Cast<string>()),
-            Logger = new EdgeLogger(logger),
+            Logger = logger,
             Refusals = refusals,
             TickInterval = options.HeartbeatInterval,
             ElectionTicks = NodeSetup.ElectionTicks(options),

@@ -1,7 +1,6 @@
 using System.Security.Cryptography;
 using KvStore.Api;
 using KvStore.Grpc;
-using Serilog;
 
 namespace KvStore.Server;
 

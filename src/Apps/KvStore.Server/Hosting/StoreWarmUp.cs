@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using KvStore.Platform.Linux;
-using Serilog;
 
 namespace KvStore.Server;
 

@@ -7,7 +7,6 @@ using KvStore.Platform.Linux;
 using KvStore.Primitives;
 using KvStore.Protocol.Identities;
 using KvStore.Protocol.Starts;
-using Serilog;
 
 namespace KvStore.Server;
 

@@ -1,6 +1,5 @@
 using KvStore.Primitives;
 using KvStore.Protocol.Identities;
-using Serilog;
 
 namespace KvStore.Server;
 

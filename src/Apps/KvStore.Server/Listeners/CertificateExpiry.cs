@@ -1,7 +1,6 @@
 using System.Security.Cryptography.X509Certificates;
 using KvStore.Api;
 using KvStore.Grpc;
-using Serilog;
 
 namespace KvStore.Server;
 
@@ -74,7 +73,7 @@ internal sealed class CertificateExpiry(
             ("not-after", EndOf(certificate)),
         ];
         if (left < TimeSpan.Zero)
-            logger.Fail(null, "a certificate has expired, so new connections that need it fail; replace it", fields);
+            logger.Fail("a certificate has expired, so new connections that need it fail; replace it", fields);
         else if (left < _warnBefore)
             logger.Warn("a certificate expires within 30 days; replace it", fields);
     }

@@ -6,7 +6,6 @@ using KvStore.Node;
 using KvStore.Protocol;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
-using Serilog;
 
 namespace KvStore.Server;
 

@@ -1,5 +1,4 @@
 using KvStore.Grpc.Server;
-using Serilog;
 
 namespace KvStore.Server;
 

@@ -9,9 +9,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
-using Serilog.Extensions.Logging;
 
 namespace KvStore.Server;
 
@@ -31,15 +29,12 @@ internal static class Listeners
     /// </summary>
     private static readonly TimeSpan _probeAfter = TimeSpan.FromSeconds(30);
 
-    public static async Task<WebApplication> StartAsync(
-        ListenSockets bound,
-        ListenerOptions options,
-        Serilog.ILogger logger
-    )
+    public static async Task<WebApplication> StartAsync(ListenSockets bound, ListenerOptions options, ILogger logger)
     {
         var limits = options.Limits;
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
-        builder.Logging.AddProvider(new SerilogLoggerProvider(logger));
+        if (logger is ProcessLog log)
+            builder.Logging.AddProvider(log.CreateProvider());
         // If this logger is on at any level, the host creates an Activity and a log scope for every request.
         builder.Logging.AddFilter("Microsoft.AspNetCore.Hosting.Diagnostics", LogLevel.None);
         LogRefusals(builder.Logging, options, logger);
@@ -141,7 +136,7 @@ internal static class Listeners
         return groups;
     }
 
-    private static void LogRefusals(ILoggingBuilder logging, ListenerOptions options, Serilog.ILogger logger)
+    private static void LogRefusals(ILoggingBuilder logging, ListenerOptions options, ILogger logger)
     {
         var listener = "--" + options.Flag;
         var advice = options.IsForPeers

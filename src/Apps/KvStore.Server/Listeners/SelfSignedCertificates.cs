@@ -3,7 +3,6 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using KvStore.Platform.Linux;
-using Serilog;
 
 namespace KvStore.Server;
 

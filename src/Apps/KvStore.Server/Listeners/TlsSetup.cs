@@ -5,7 +5,6 @@ using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Grpc.Server;
 using KvStore.Platform.Linux;
-using Serilog;
 
 namespace KvStore.Server;
 

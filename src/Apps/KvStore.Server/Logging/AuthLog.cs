@@ -1,5 +1,4 @@
 using KvStore.StateMachine;
-using Serilog;
 
 namespace KvStore.Server;
 

@@ -1,5 +1,4 @@
 using KvStore.RocksDb;
-using Serilog;
 
 namespace KvStore.Server;
 

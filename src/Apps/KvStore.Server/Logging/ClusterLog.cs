@@ -1,6 +1,5 @@
 using KvStore.Node;
 using KvStore.StateMachine;
-using Serilog;
 
 namespace KvStore.Server;
 

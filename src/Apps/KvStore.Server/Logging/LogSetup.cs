@@ -1,7 +1,6 @@
 using KvStore.Platform;
 using KvStore.Platform.Linux;
 using Serilog;
-using Serilog.Core;
 using Serilog.Events;
 using Serilog.Formatting;
 
@@ -16,7 +15,7 @@ internal static class LogSetup
     /// </summary>
     private const int WaitingLinesMax = 10_000;
 
-    public static Logger Create(ServerOptions options)
+    public static ProcessLog Create(ServerOptions options)
     {
         ITextFormatter formatter = options.LogsForPeople ? new ConsoleLineFormatter() : new EtcdJsonFormatter();
         var configuration = new LoggerConfiguration()
@@ -34,7 +33,7 @@ internal static class LogSetup
                 WaitingLinesMax,
                 blockWhenFull: false
             );
-        return configuration.CreateLogger();
+        return new ProcessLog(configuration.CreateLogger());
     }
 
     public static bool WritesToStandardError(ServerOptions options) =>

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using KvStore.Node;
 using KvStore.Primitives;
-using Serilog;
 
 namespace KvStore.Server;
 

@@ -4,7 +4,6 @@ using KvStore.Grpc;
 using KvStore.Grpc.Server;
 using KvStore.Protocol.Etcd;
 using KvStore.StateMachine;
-using Serilog;
 
 namespace KvStore.Server;
 

@@ -1,6 +1,5 @@
 using KvStore.Node;
 using KvStore.Primitives;
-using Serilog;
 
 namespace KvStore.Server;
 

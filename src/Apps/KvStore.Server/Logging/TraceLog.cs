@@ -1,6 +1,5 @@
 using KvStore.Platform;
 using KvStore.Primitives;
-using Serilog;
 
 namespace KvStore.Server;
 
@@ -92,7 +91,6 @@ internal sealed class TraceLog(ILogger logger) : ITraceSink
                 break;
             case TraceKind.WalDamaged:
                 logger.Fail(
-                    null,
                     "the log has a damaged record, which goes after the store's next flush; check the disk",
                     ("error", traceEvent.Detail)
                 );
@@ -107,7 +105,7 @@ internal sealed class TraceLog(ILogger logger) : ITraceSink
                 logger.Warn("failed to read the store; looking for damage", ("error", traceEvent.Detail));
                 break;
             case TraceKind.StoreDamaged:
-                logger.Fail(null, "the store is damaged", ("error", traceEvent.Detail));
+                logger.Fail("the store is damaged", ("error", traceEvent.Detail));
                 break;
             case TraceKind.StoreCopyUnreadable:
                 logger.Warn("failed to read a copy of the store", ("error", traceEvent.Detail));

@@ -5,7 +5,6 @@ using KvStore.PeerTransport;
 using KvStore.Platform.Linux;
 using KvStore.Primitives;
 using KvStore.RocksDb;
-using Serilog;
 
 namespace KvStore.Server;
 

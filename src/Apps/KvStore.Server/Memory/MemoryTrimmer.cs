@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using KvStore.Grpc.Server;
 using KvStore.Platform.Linux;
-using Serilog;
 
 namespace KvStore.Server;
 

@@ -3,7 +3,6 @@ using System.Net.Sockets;
 using KvStore.Platform.Linux;
 using KvStore.Proxy;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
-using Serilog;
 using static KvStore.Server.GatewayFlags;
 
 namespace KvStore.Server;
@@ -38,10 +37,7 @@ internal sealed class GatewayCommand : IProxyCommand
                 Targets = targets,
                 RetryDelay = _line.Get(RetryDelay),
                 ConnectionsMax = DescriptorBudget.Of(Hosting.Memory, logger).Clients.Max / 2,
-                OnDeactivated = (target, error) =>
-                    logger.Warn("deactivated endpoint", ("address", target.Endpoint.Text), ("error", error)),
-                OnActivated = target => logger.Info("activated", ("address", target.Endpoint.Text)),
-                OnRefused = reason => logger.Warn("closing new connections", ("error", reason)),
+                Logger = logger,
             }
         );
         using var listener = Listen(_addresses.Listen, new AnyAddress(_line.Get(Addresses.ListenIpv4Only), logger));

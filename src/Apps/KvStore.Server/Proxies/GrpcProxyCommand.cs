@@ -9,7 +9,6 @@ using KvStore.Platform.Linux;
 using KvStore.Protocol;
 using KvStore.Proxy;
 using Microsoft.AspNetCore.Builder;
-using Serilog;
 using static KvStore.Server.GrpcProxyFlags;
 
 namespace KvStore.Server;
@@ -81,7 +80,7 @@ internal sealed class GrpcProxyCommand : IProxyCommand
         );
         sockets.Bind(Addresses.ListenAddr.Name, Hosting.ListenClient);
         sockets.Bind(MetricsAddr.Name, Hosting.ListenMetrics);
-        var refusals = new LoadRefusals(options.Time, new EdgeLogger(logger));
+        var refusals = new LoadRefusals(options.Time, logger);
         var proxy = new GrpcProxy(options with { OnTooManyWatchers = () => refusals.Count(Overload.Watchers) });
         var pages = new ProxyPages(proxy);
         var rules = CallRules(proxy, options, logger) with { Answers = Hosting.Memory.ProxyAnswers(refusals) };

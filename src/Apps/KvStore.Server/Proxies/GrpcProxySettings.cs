@@ -2,7 +2,6 @@ using System.Net;
 using KvStore.Grpc.Client;
 using KvStore.Grpc.Server;
 using KvStore.Proxy;
-using Serilog;
 using static KvStore.Server.GrpcProxyFlags;
 
 namespace KvStore.Server;
@@ -109,7 +108,7 @@ internal static class GrpcProxySettings
                     ? trace => logger.DebugEvent("connection to members", ("event", trace))
                     : null,
             },
-            OnWarning = (message, error) => logger.Warn(message, ("error", error)),
+            Logger = logger,
             Namespace = line.Get(Namespace),
             AdvertisedUrl = line.Get(AdvertiseClientUrl),
             ResolverPrefix = line.Get(ResolverPrefix),

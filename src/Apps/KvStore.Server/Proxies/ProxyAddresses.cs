@@ -9,7 +9,6 @@ using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Platform.Linux;
 using KvStore.Proxy;
-using Serilog;
 
 namespace KvStore.Server;
 

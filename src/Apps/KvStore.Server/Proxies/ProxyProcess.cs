@@ -1,5 +1,4 @@
 using KvStore.Platform.Linux;
-using Serilog;
 
 namespace KvStore.Server;
 

@@ -3,7 +3,6 @@ using System.Runtime.ExceptionServices;
 using KvStore.Node;
 using KvStore.Platform;
 using KvStore.Platform.Linux;
-using Serilog;
 
 namespace KvStore.Server;
 

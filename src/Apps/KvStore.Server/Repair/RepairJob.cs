@@ -73,7 +73,7 @@ internal sealed class RepairJob(
                     await DonorCalls.AskAsync(ask.Fetch, network, stopping);
                     break;
                 case RepairStep.Report report:
-                    parts.Logger.Fail(null, NoRepairNow, ("reason", report.Problem));
+                    parts.Logger.Fail(NoRepairNow, ("reason", report.Problem));
                     break;
                 default:
                     return step;

@@ -30,7 +30,7 @@ internal sealed class StorelessMember(ServerParts parts, StorageException failur
         await using var probes = parts.Probes;
         KvServer.BindPorts(parts);
         DataDirectories.Pin(parts);
-        parts.Logger.Fail(null, Waiting, ("error", failure.Message));
+        parts.Logger.Fail(Waiting, ("error", failure.Message));
         await probes.StartAsync(Waiting);
         var repairing = RepairAsync(stop);
         await probes.DuringAsync(repairing);

@@ -8,7 +8,6 @@ using KvStore.Primitives;
 using KvStore.Protocol;
 using KvStore.Protocol.Starts;
 using KvStore.StateMachine;
-using Serilog;
 
 namespace KvStore.Server;
 

@@ -5,7 +5,6 @@ using KvStore.Node;
 using KvStore.Primitives;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
-using Serilog;
 
 namespace KvStore.Server;
 

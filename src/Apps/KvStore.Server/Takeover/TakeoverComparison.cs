@@ -2,7 +2,6 @@ using KvStore.Api;
 using KvStore.Node;
 using KvStore.PeerTransport;
 using KvStore.Primitives;
-using Serilog;
 
 namespace KvStore.Server;
 
@@ -135,7 +134,6 @@ internal sealed class TakeoverComparison(
         if (!await comparison.SetAlarmAsync(corrupt, isRaised: true))
             return false;
         logger.Fail(
-            null,
             corrupt.IsNone
                 ? "members have different data and no majority agrees; raised the CORRUPT alarm"
                 : "could not repair this member; raised the CORRUPT alarm",

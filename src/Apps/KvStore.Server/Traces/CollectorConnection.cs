@@ -2,7 +2,6 @@ using System.Net.Http.Headers;
 using System.Net.Sockets;
 using KvStore.Grpc.Client;
 using KvStore.Grpc.Server;
-using Serilog;
 
 namespace KvStore.Server;
 

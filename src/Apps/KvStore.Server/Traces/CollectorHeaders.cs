@@ -1,5 +1,4 @@
 using System.Net.Http.Headers;
-using Serilog;
 
 namespace KvStore.Server;
 

@@ -1,5 +1,6 @@
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
+using KvStore.Grpc.Server;
 using KvStore.Protocol.Etcd;
 
 namespace KvStore.Proxy;
@@ -35,7 +36,10 @@ internal static class EndpointSync
             }
             catch (GrpcException failure)
             {
-                options.OnWarning("cannot read the member list; still using the old endpoints", failure.Status.Message);
+                options.Logger.Warn(
+                    "cannot read the member list; still using the old endpoints",
+                    ("error", failure.Status.Message)
+                );
             }
         }
     }

@@ -114,7 +114,7 @@ internal sealed class Registration(Upstream upstream, KeyNamespace keys, GrpcPro
         catch (GrpcException failure)
         {
             if (_warnings.ShouldLog(out _))
-                options.OnWarning("cannot register the proxy; trying again", failure.Status.Message);
+                options.Logger.Warn("cannot register the proxy; trying again", ("error", failure.Status.Message));
         }
     }
 

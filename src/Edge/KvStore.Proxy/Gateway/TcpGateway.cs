@@ -4,6 +4,8 @@ using System.Net.Sockets;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Grpc.Server;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace KvStore.Proxy;
 
@@ -84,7 +86,7 @@ public sealed class TcpGateway(TcpGatewayOptions options)
     private void OnRefused(string reason)
     {
         if (_refusals.ShouldLog(out _))
-            options.OnRefused(reason);
+            options.Logger.Warn("closing new connections", ("error", reason));
     }
 
     private async Task ServeAsync(Socket client, CancellationToken closing)
@@ -144,7 +146,7 @@ public sealed class TcpGateway(TcpGatewayOptions options)
         {
             connected = await race.RunAsync(closing);
             if (_targets.OnConnected(connected.Target))
-                options.OnActivated(connected.Target);
+                options.Logger.Info("activated", ("address", connected.Target.Endpoint.Text));
         }
         catch (Exception failure) when (failure is SocketException or SlowDialException)
         {
@@ -185,7 +187,7 @@ public sealed class TcpGateway(TcpGatewayOptions options)
     private void OnFailed(ProxyTarget target, string reason)
     {
         if (_targets.OnFailed(target))
-            options.OnDeactivated(target, reason);
+            options.Logger.Warn("deactivated endpoint", ("address", target.Endpoint.Text), ("error", reason));
     }
 
     /// <summary>Copies one direction, then half-closes it. The other direction stays open.</summary>
@@ -219,7 +221,6 @@ public sealed class TcpGateway(TcpGatewayOptions options)
     private sealed record Connected(Socket Member, ProxyTarget Target, TimeSpan RoundTrip);
 }
 
-/// <summary>The callbacks run on any thread and must not throw.</summary>
 public sealed record TcpGatewayOptions
 {
     public required IReadOnlyList<ProxyTarget> Targets { get; init; }
@@ -230,12 +231,7 @@ public sealed record TcpGatewayOptions
     /// <summary>Maximum number of client connections. Each needs two file descriptors.</summary>
     public required int ConnectionsMax { get; init; }
 
-    public required Action<ProxyTarget, string> OnDeactivated { get; init; }
-
-    public required Action<ProxyTarget> OnActivated { get; init; }
-
-    /// <summary>Called with the reason when a client's connection is refused. Throttled.</summary>
-    public required Action<string> OnRefused { get; init; }
+    public ILogger Logger { get; init; } = NullLogger.Instance;
 
     /// <summary>
     /// How long connections stay open when the gateway stops. A fixed time, because the gateway cannot see when calls

@@ -61,7 +61,7 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
             catch (GrpcException failure) when (failure.IsOfMember())
             {
                 if (_warnings.ShouldLog(out _))
-                    options.OnWarning("cannot create a watch at a member", failure.Status.Message);
+                    options.Logger.Warn("cannot create a watch at a member", ("error", failure.Status.Message));
                 if (caller.RequiresLeader && options.Time.GetElapsedTime(started) >= options.LeaderSearchTime)
                     throw EtcdErrors.NoLeader.ToException();
             }

@@ -5,7 +5,7 @@ using Serilog.Events;
 
 namespace KvStore.Server.Tests;
 
-public sealed class EdgeLoggerTests : ILogEventSink
+public sealed class ProcessLogTests : ILogEventSink
 {
     private static readonly (string, object?)[] _fields =
     [
@@ -21,11 +21,11 @@ public sealed class EdgeLoggerTests : ILogEventSink
     [Fact]
     public void Line_HasItsFieldsInOrder_AndDurationsAsInGo_InBothFormats()
     {
-        using var logger = new LoggerConfiguration().WriteTo.Sink(this).CreateLogger();
+        using var logger = new ProcessLog(new LoggerConfiguration().WriteTo.Sink(this).CreateLogger());
         using var json = new StringWriter();
         using var console = new StringWriter();
 
-        new EdgeLogger(logger).Warn("a text", _fields);
+        logger.Warn("a text", _fields);
 
         new EtcdJsonFormatter().Format(_events.Single(), json);
         new ConsoleLineFormatter().Format(_events.Single(), console);
@@ -39,13 +39,18 @@ public sealed class EdgeLoggerTests : ILogEventSink
     [Fact]
     public void Line_BelowTheLogLevel_IsLeftOut()
     {
-        using var logger = new LoggerConfiguration().MinimumLevel.Warning().WriteTo.Sink(this).CreateLogger();
-        var edge = new EdgeLogger(logger);
+        using var logger = new ProcessLog(
+            new LoggerConfiguration().MinimumLevel.Warning().WriteTo.Sink(this).CreateLogger()
+        );
 
-        edge.Info("a text");
-        edge.Warn("a text");
-        edge.Fail("a text");
+        logger.Info("a text");
+        logger.Warn("a text");
+        logger.Fail("a text");
+        logger.FatalEvent("a text");
 
-        _events.Select(static line => line.Level).Should().Equal(LogEventLevel.Warning, LogEventLevel.Error);
+        _events
+            .Select(static line => line.Level)
+            .Should()
+            .Equal(LogEventLevel.Warning, LogEventLevel.Error, LogEventLevel.Fatal);
     }
 }
