@@ -6,9 +6,13 @@ namespace KvStore.RocksDb.Tests;
 
 public sealed class ColdReadTests
 {
-    [Fact]
-    public void BlocksFromTheCacheOfZfs_AreNoReadOfTheDisk() =>
-        new ThreadReads(Blocks: 16, Waits: 3).HasWaitedForDiskSince(new(Blocks: 0, Waits: 3)).Should().BeFalse();
+    /// <summary>ZFS counts blocks from its cache, too, and a thread may also wait for a lock.</summary>
+    [Theory]
+    [InlineData(16, 3, false)]
+    [InlineData(8, 4, false)]
+    [InlineData(16, 4, true)]
+    public void ReadOfTheDisk_NeedsBothBlocksAndAWait(long blocks, long waits, bool isOfDisk) =>
+        new ThreadReads(blocks, waits).HasWaitedForDiskSince(new(Blocks: 8, Waits: 3)).Should().Be(isOfDisk);
 
     [Fact]
     public void Reads_OfOneCall_Overlap()

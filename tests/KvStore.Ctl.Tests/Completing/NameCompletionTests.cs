@@ -61,8 +61,11 @@ public sealed class NameCompletionTests(OneMember member) : IClassFixture<OneMem
     [InlineData("--endpoints=")]
     [InlineData("--cacert=missing")]
     [InlineData("--nonsense=1")]
-    public async Task LookUp_ThatCannotBeMade_OffersNothing(string flag) =>
+    public async Task LookUp_ThatCannotBeMade_OffersNothing(string flag)
+    {
+        (await CompleteAsync("member remove --dial-timeout=1h ")).Output.Should().NotBeEmpty("this flag is right");
         (await CompleteAsync($"member remove {flag} ")).Should().Be((NoFiles, ""));
+    }
 
     [Fact]
     public async Task Member_ThatDoesNotAnswer_IsGivenOneSecond()

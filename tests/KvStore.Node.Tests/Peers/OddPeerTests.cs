@@ -122,14 +122,16 @@ public sealed class OddPeerTests
     }
 
     /// <summary>The receiver writes the records straight into tables, which must be sorted.</summary>
-    [Fact]
-    public void Snapshot_WhoseKeysDoNotAscend_IsRefused()
+    [Theory]
+    [InlineData(true, "")]
+    [InlineData(false, "the checksum of the records does not match, or they are malformed")]
+    public void Snapshot_IsTaken_OnlyIfItsKeysAscend(bool ascends, string refusal)
     {
         var (cluster, member, leader) = Alone(seed: 5, leftBehind: true);
         var sorted = OddRecords(leader, new Prng(5), isOdd: false, out var snapshot);
         ReadOnlySpan<byte> later = sorted;
         SnapshotContents.TryTake(ref later, out _, out _).Should().BeTrue();
-        byte[] records = [.. later, .. sorted.AsSpan(0, sorted.Length - later.Length)];
+        byte[] records = ascends ? sorted : [.. later, .. sorted.AsSpan(0, sorted.Length - later.Length)];
 
         Tell(member, leader, new SnapshotPart.Manifest(1, snapshot, new Term(snapshot.Term.Value + 1)));
         Tell(member, leader, new SnapshotPart.Chunk(1, 0, IsLast: true, Crc32C.Of(records), records));
@@ -139,7 +141,7 @@ public sealed class OddPeerTests
             .Traced.Should()
             .ContainSingle(static traced => traced.Kind == TraceKind.SnapshotReceiveFinished)
             .Which.Detail.Should()
-            .NotBeEmpty();
+            .Be(refusal);
     }
 
     /// <summary>Returns a cluster of three in which only one member runs. The test plays the other members.</summary>
