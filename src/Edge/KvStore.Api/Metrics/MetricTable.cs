@@ -202,7 +202,7 @@ public static class MetricTable
     public static readonly Metric StoreDeadBytes = Add("kvstore_store_dead_bytes", Gauge, "The part of the database files that compacted values still take. It is counted anew in the first minutes after a start, and is 0 in the unified layout.");
     public static readonly Metric StoreDamaged = Add("kvstore_store_damaged", Gauge, "Whether the member knows of damage in its store. It returns to 0 when the store is repaired.");
     public static readonly Metric WaitingForStore = Add("kvstore_waiting_for_store", Gauge, "Whether the member neither votes nor serves until a peer has sent it a store. It then has few other metrics.");
-    public static readonly Metric StoreRecentRepairs = Add("kvstore_store_recent_repairs", Gauge, "How often the member's store has needed a repair in the last seven days. At 3, it makes no further repair.");
+    public static readonly Metric StoreRecentRepairs = Add("kvstore_store_recent_repairs", Gauge, "How often the member's store has needed a repair in the last seven days.");
     public static readonly Metric StoreScrubsTotal = Add("kvstore_store_scrubs_total", Counter, "Passes of the scrub that have read the whole store from the disk without a failure.");
     public static readonly Metric StoreLayout = Add("kvstore_store_layout", Gauge, "Always 1. The label `layout` is split or unified.");
     public static readonly Metric StoreCleaningsTotal = Add("kvstore_store_cleanings_total", Counter, "Rewrites of files that remove compacted values or join small files, by `result`: done, failed, or postponed because the disk has no room.");
