@@ -90,13 +90,13 @@ internal static class SpaceChecks
 
     private static Symptom? OfHistory(ExaminedCluster cluster, MemberReading reading)
     {
-        double Value(string name) => Math.Max(0, reading.Metrics?.Value("etcd_debugging_mvcc_" + name) ?? 0);
-        var compacted = Value("compact_revision");
-        var keys = Value("keys_total");
-        var kept = Value("current_revision") - compacted;
+        double Value(string name) => Math.Max(0, reading.Metrics?.Value(name) ?? 0);
+        var compacted = Value("etcd_debugging_mvcc_compact_revision");
+        var keys = Value("etcd_debugging_mvcc_keys_total");
+        var kept = Value("etcd_debugging_mvcc_current_revision") - compacted;
         var idle = Math.Min(
             reading.UptimeSeconds(cluster.Now) ?? 0,
-            cluster.Now.ToUnixTimeSeconds() - Value("db_compaction_last")
+            cluster.Now.ToUnixTimeSeconds() - Value("etcd_debugging_mvcc_db_compaction_last")
         );
         var isOverdue = idle > _compactionPeriodMax.TotalSeconds;
         var isCostly = Fill(reading) > 0.5 && kept > 2 * keys;
