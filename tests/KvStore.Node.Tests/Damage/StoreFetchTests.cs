@@ -3,7 +3,6 @@ using KvStore.Mvcc;
 using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol.Commands;
-using KvStore.Simulation;
 using static KvStore.Node.Tests.DamageScene;
 
 namespace KvStore.Node.Tests;
