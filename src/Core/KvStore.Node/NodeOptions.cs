@@ -29,8 +29,8 @@ public sealed record NodeOptions
     public bool ForcesNewCluster { get; init; }
 
     /// <summary>
-    /// With <see cref="ForcesNewCluster"/>, apply the whole log, but remove no member. This lets a tool read the data of
-    /// a member that was itself removed.
+    /// With <see cref="ForcesNewCluster"/>, apply the whole log, but remove no member. This lets a tool read the data
+    /// of a member that was itself removed.
     /// </summary>
     public bool KeepsMembers { get; init; }
 

@@ -8,7 +8,9 @@ public static class TaskLimit
     /// <summary>RLIMIT_AS on Linux.</summary>
     private const int AddressSpace = 9;
 
-    /// <summary>What to do. A limit on the address space has the same effect, because each thread needs a stack.</summary>
+    /// <summary>
+    /// What to do. A limit on the address space has the same effect, because each thread needs a stack.
+    /// </summary>
     public static string Advice =>
         OperatingSystem.IsLinux() && Libc.GetLimit(AddressSpace, out var limit) == 0 && limit.Soft != nuint.MaxValue
             ? RaiseTasks + ", or its limit of address space (ulimit -v)"

@@ -126,7 +126,9 @@ internal sealed class StubCluster : IAsyncDisposable
         };
     }
 
-    /// <summary>Answers as a member that waits for a store. StorelessMemberTests checks the page of a real one.</summary>
+    /// <summary>
+    /// Answers as a member that waits for a store. StorelessMemberTests checks the page of a real one.
+    /// </summary>
     private async Task ServeMetricsAsync()
     {
         const string Page = "etcd_server_id{server_id=\"2\"} 1\nkvstore_waiting_for_store 1\n";

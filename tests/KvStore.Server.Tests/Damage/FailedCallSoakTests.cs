@@ -5,8 +5,8 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Fails each call on a file of a start once, in turn, with EIO and with ENOMEM, after an orderly stop and after a kill.
-/// No store is replaced, no stack trace is printed, and the member serves its keys after at most one restart.
+/// Fails each call on a file of a start once, in turn, with EIO and with ENOMEM, after an orderly stop and after a
+/// kill. No store is replaced, no stack trace is printed, and the member serves its keys after at most one restart.
 /// KVSTORE_START_TRIALS is "all", a range of trials such as 100..199, or a regular expression for their calls, such as
 /// "stat 3 of .*CURRENT". The numbers differ a little from run to run.
 /// </summary>

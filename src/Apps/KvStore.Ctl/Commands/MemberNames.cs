@@ -57,7 +57,9 @@ internal static class MemberNames
         throw CtlException.BadArguments($"several members have the name {word}; use the ID: {ids}");
     }
 
-    /// <summary>Whether the answering member knows this name. Its list needs no majority, but may be out of date.</summary>
+    /// <summary>
+    /// Whether the answering member knows this name. Its list needs no majority, but may be out of date.
+    /// </summary>
     private static async Task<bool> IsKnownLocallyAsync(Invocation call, string word)
     {
         var (listed, _) = await MemberVisit.TryAsync(call.Client.Cluster.ListAsync(new(), call.Stopping));

@@ -40,7 +40,9 @@ internal sealed record ExaminedCluster(
                 .Select(static member => member.Reading!)
             : Strays.Where(static stray => stray.Id is not null).DistinctBy(static stray => stray.Id);
 
-    /// <summary>The raised alarms, from the statuses if possible, because the call that lists them needs a quorum.</summary>
+    /// <summary>
+    /// The raised alarms, from the statuses if possible, because the call that lists them needs a quorum.
+    /// </summary>
     public IEnumerable<(AlarmType Type, ulong Member)> Alarms
     {
         get

@@ -101,7 +101,9 @@ internal sealed record MemberReading(EndpointName Name)
 
     public ulong? Id => Status?.Header.MemberId ?? Metrics?.MemberId;
 
-    /// <summary>Whether this user may not read the status. The leader and the role then come from the metrics.</summary>
+    /// <summary>
+    /// Whether this user may not read the status. The leader and the role then come from the metrics.
+    /// </summary>
     public bool IsDenied => IsAboutUsers(StatusFailure);
 
     public bool HasLeader => Status is { } status ? status.Leader != 0 : IsSet("etcd_server_has_leader");

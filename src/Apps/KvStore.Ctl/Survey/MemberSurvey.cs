@@ -96,7 +96,9 @@ internal sealed class MemberSurvey(KvClientOptions options, TimeProvider time) :
         return VisitsAt(Members.Where(member => !IsComplete(member)).SelectMany(UrlsOf));
     }
 
-    /// <summary>Takes the list of the given endpoints. If those are down, a known member's list takes its place.</summary>
+    /// <summary>
+    /// Takes the list of the given endpoints. If those are down, a known member's list takes its place.
+    /// </summary>
     private void ChooseList(List<MemberVisit> asked)
     {
         var known = asked.Select(static visit => visit.Reading).Where(reading => !IsForeign(reading));

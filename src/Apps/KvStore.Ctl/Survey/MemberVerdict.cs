@@ -136,7 +136,9 @@ internal sealed record MemberVerdict(IReadOnlyList<MemberFault> Faults)
             : $"the part {part.Label("part")} has made no progress for {Amounts.Time(part.Value)}";
     }
 
-    /// <summary>A learner serves no reads. Its refusal proves its role at that moment, whatever the status says.</summary>
+    /// <summary>
+    /// A learner serves no reads. Its refusal proves its role at that moment, whatever the status says.
+    /// </summary>
     private static bool RefusesReadsByDesign(ExaminedCluster cluster, MemberReading reading)
     {
         var isReplica = reading.Status?.IsReadReplica

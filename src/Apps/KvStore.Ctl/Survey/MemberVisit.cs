@@ -20,7 +20,9 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
     /// <summary>Added to the timeout, so that a call's own timeout fires first: its error names the cause.</summary>
     private static readonly TimeSpan _grace = TimeSpan.FromSeconds(1);
 
-    /// <summary>A poll asks for the metrics only if the status takes this long, because they cost the server more.</summary>
+    /// <summary>
+    /// A poll asks for the metrics only if the status takes this long, because they cost the server more.
+    /// </summary>
     private static readonly TimeSpan _lateStatus = TimeSpan.FromMilliseconds(500);
 
     private static readonly RangeRequest _anyRead = new() { Key = ByteString.CopyFromUtf8("health"), CountOnly = true };

@@ -22,7 +22,9 @@ internal sealed class ConfigFile
     private readonly Dictionary<string, long> _lines = new(StringComparer.Ordinal);
     private readonly List<string> _warnings = [];
 
-    /// <summary>Misplaced and misspelled keys. They are judged last, when the values of all other keys are known.</summary>
+    /// <summary>
+    /// Misplaced and misspelled keys. They are judged last, when the values of all other keys are known.
+    /// </summary>
     private readonly List<StrayKey> _strays = [];
 
     /// <summary>

@@ -92,7 +92,9 @@ internal sealed class StoreWarmUp(MemoryBudget budget, ILogger logger)
         }
     }
 
-    /// <summary>Loads the present store, and loads it again when that is due. Returns once the store is a new one.</summary>
+    /// <summary>
+    /// Loads the present store, and loads it again when that is due. Returns once the store is a new one.
+    /// </summary>
     private void KeepWarm(Func<string> directory, CancellationToken stop)
     {
         _defragmented = new TaskCompletionSource();

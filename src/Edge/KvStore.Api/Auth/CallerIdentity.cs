@@ -164,7 +164,9 @@ internal sealed class CallerIdentity(
             ? NameOf(certificate)
             : null;
 
-    /// <summary>The connection's certificate. Null if certificates name no users, or if it is that of a proxy.</summary>
+    /// <summary>
+    /// The connection's certificate. Null if certificates name no users, or if it is that of a proxy.
+    /// </summary>
     private X509Certificate2? OwnCertificateOf(GrpcCall call) =>
         security.UsesCertificates && call.Header(GatewayHeader) is null ? call.PeerCertificate : null;
 }

@@ -189,7 +189,9 @@ public sealed class OsFileSystem : IFileSystem
 
     private static bool IsDirectory(string path) => PathFacts.KindOf(path) == PathKind.Directory;
 
-    /// <summary>Looks first, because .NET reports any failed look at an existing directory as "already exists".</summary>
+    /// <summary>
+    /// Looks first, because .NET reports any failed look at an existing directory as "already exists".
+    /// </summary>
     private static void CreatePrivateDirectory(string path)
     {
         if (!IsDirectory(path))

@@ -35,7 +35,9 @@ public static class PathFacts
         }
     }
 
-    /// <summary>.NET ignores a failed look at the target of a link. A path that ends in "/." follows the link.</summary>
+    /// <summary>
+    /// .NET ignores a failed look at the target of a link. A path that ends in "/." follows the link.
+    /// </summary>
     private static PathKind KindOfTarget(string link)
     {
         const int ExistsOnly = 0; // F_OK

@@ -5,7 +5,9 @@ namespace KvStore.Platform.Linux;
 /// <summary>Translates the errors of the system and of .NET into <see cref="StorageException"/>.</summary>
 public static class StorageErrors
 {
-    /// <summary>The error numbers for a lack of rights, memory or descriptors. They say nothing about the data.</summary>
+    /// <summary>
+    /// The error numbers for a lack of rights, memory or descriptors. They say nothing about the data.
+    /// </summary>
     public static ReadOnlySpan<int> Lacks =>
         [Libc.ErrorAccess, Libc.ErrorNotPermitted, Libc.ErrorNoMemory, Libc.ErrorProcessFiles, Libc.ErrorSystemFiles];
 

@@ -3,9 +3,9 @@ using KvStore.Testing;
 namespace KvStore.Machines.Tests;
 
 /// <summary>
-/// Runs the command blocks of docs/reference/tenants.md on loopback. Two real Kubernetes API servers, the tenants, share
-/// a single-member cluster. One tenant's keys are backed up, rolled back, and moved to a cluster whose revision is far
-/// lower.
+/// Runs the command blocks of docs/reference/tenants.md on loopback. Two real Kubernetes API servers, the tenants,
+/// share a single-member cluster. One tenant's keys are backed up, rolled back, and moved to a cluster whose revision
+/// is far lower.
 /// </summary>
 [Collection(nameof(KubeadmTests))]
 public sealed class TenantTests : IDisposable

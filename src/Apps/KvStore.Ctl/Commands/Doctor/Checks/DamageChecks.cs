@@ -49,7 +49,9 @@ internal static class DamageChecks
         return verdict.Find(Health.Storeless) ?? verdict.Find(Health.Damaged);
     }
 
-    /// <summary>Names the ways out in the order of what they lose. A recovery can lose keys, so it comes last.</summary>
+    /// <summary>
+    /// Names the ways out in the order of what they lose. A recovery can lose keys, so it comes last.
+    /// </summary>
     private static string AdviceFor(ExaminedCluster cluster, MemberReading damaged)
     {
         if (cluster.Members.Count == 1)
