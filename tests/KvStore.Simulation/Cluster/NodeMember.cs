@@ -35,7 +35,7 @@ internal sealed class NodeMember : IReplies<Reply>
             {
                 BeforeCall = BeforeStoreCall,
                 ReadFailed = (directory, failed) => _known.OnReadFailed(directory, failed),
-                OnSlowRead = HangScrub,
+                OnSlowRead = BlockScrub,
             }
         );
     }
@@ -257,8 +257,8 @@ internal sealed class NodeMember : IReplies<Reply>
     }
 
     /// <summary>A real drive retries a bad sector for many seconds, and the lane that reads it waits.</summary>
-    private void HangScrub() =>
-        Process!.Hang(_run.World.Between(TimeSpan.FromSeconds(11), TimeSpan.FromSeconds(15)), "background", "repair");
+    private void BlockScrub() =>
+        Process!.Block(_run.World.Between(TimeSpan.FromSeconds(11), TimeSpan.FromSeconds(15)), "background", "repair");
 
     private NodePlatform PlatformOf(SimulatedProcess process, bool hasStore) =>
         new()

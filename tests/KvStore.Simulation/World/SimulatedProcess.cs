@@ -16,6 +16,9 @@ public sealed class SimulatedProcess
     private int _hangs;
     private Instant _pausedUntil;
 
+    /// <summary>How long the running action has waited in <see cref="Block"/>.</summary>
+    private TimeSpan _blocked;
+
     /// <param name="world">The simulation.</param>
     /// <param name="member">The member that the process belongs to.</param>
     /// <param name="onEnded">Called once with the reason if the process crashes or its storage fails.</param>
@@ -38,7 +41,7 @@ public sealed class SimulatedProcess
     /// <summary>The failure of the storage that has ended the process, or null.</summary>
     public StorageException? Failure { get; private set; }
 
-    public Instant Now => new(_clockStart + (long)(World.Now.Ticks * _clockRate));
+    public Instant Now => new(_clockStart + (long)((World.Now + _blocked).Ticks * _clockRate));
 
     /// <summary>Returns the time that the named lane (worker thread) needs for its next batch of messages.</summary>
     public Func<string, TimeSpan> LaneDelay { get; set; } = static _ => TimeSpan.FromMicroseconds(50);
@@ -66,6 +69,16 @@ public sealed class SimulatedProcess
             if (hang == _hangs)
                 Resume();
         });
+    }
+
+    /// <summary>
+    /// Lets a call of one of the named lanes take this long. The rest of the running action sees the later time, and the
+    /// lanes hang until then.
+    /// </summary>
+    public void Block(TimeSpan span, params ReadOnlySpan<string> lanes)
+    {
+        _blocked += span;
+        Hang(_blocked, lanes);
     }
 
     /// <summary>Advances only this process's clock, so that the running call seems to take so long.</summary>
@@ -123,6 +136,10 @@ public sealed class SimulatedProcess
         {
             IsAlive = false;
             World.Fail($"member {Member}: {defect}");
+        }
+        finally
+        {
+            _blocked = TimeSpan.Zero;
         }
     }
 
