@@ -57,6 +57,7 @@ public sealed class ErrorStringTests
     [InlineData("IO error: `/d' exists but is not a directory", StorageFailure.Unexplained)]
     [InlineData("Invalid argument: Direct I/O is not supported by the specified DB.", StorageFailure.Unexplained)]
     [InlineData("IO error: While fdatasync: /d/000009.sst: Input/output error", StorageFailure.Io)]
+    [InlineData("Corruption: IO error: While pread: /d/000009.sst: Input/output error", StorageFailure.Io)]
     [InlineData("Invalid argument: Directory exists", StorageFailure.Io)]
     public void Classify_TextOfTheLibrary_IsTheDoorsFailure(string text, StorageFailure expected) =>
         ErrorString.Classify(text).Should().Be(expected);

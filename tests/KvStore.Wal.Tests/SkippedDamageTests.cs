@@ -105,6 +105,22 @@ public sealed class SkippedDamageTests
         fixture.Recovered.Entries.Should().HaveCountGreaterThan(50).And.Subject.Last().Index.Value.Should().Be(200);
     }
 
+    [Fact]
+    public void BadSector_InEntriesThatTheStoreLacks_EndsTheLogOfARecovery()
+    {
+        var fixture = new LogFixture(segmentBytes: 64 << 10);
+        using (var log = fixture.Open())
+            AppendCommitted(log, first: 1, count: 200);
+        fixture.Disk.BadSector = (fixture.Segments()[0], 9000);
+        fixture.Options = fixture.Options with { SkipsOldDamage = true, EndsAtDamageAfter = new LogIndex(10) };
+
+        using var opened = fixture.Open();
+
+        fixture.Recovered.EndsAtDamage.Should().BeTrue();
+        // Each batch takes 96 bytes.
+        opened.LastIndex.Value.Should().BeInRange(80, 95);
+    }
+
     private static LogFixture Skipping(ulong seed)
     {
         var fixture = new LogFixture(seed);

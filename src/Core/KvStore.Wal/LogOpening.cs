@@ -153,17 +153,26 @@ internal sealed class LogOpening
     {
         if (names.Count == 1)
             return 0;
-        using var file = _directory.OpenForReading(names[^1]);
-        var reader = new SegmentReader(file, names[^1].Sequence, HeadBytes);
-        if (
-            !(reader.MoveNext() && reader.MoveNext() && reader.MoveNext())
-            || LogMark.Read(reader.Payload) is not { } mark
-        )
+        if (MarkAtHeadOf(names[^1]) is not { } mark)
             return 0;
         var count = 0;
         while (count + 1 < names.Count && names[count + 1].FirstIndex <= mark.Index.Next)
             count++;
         return count;
+    }
+
+    private LogMark? MarkAtHeadOf(SegmentName name)
+    {
+        using var file = _directory.OpenForReading(name);
+        var reader = new SegmentReader(file, name.Sequence, HeadBytes);
+        try
+        {
+            return reader.MoveNext() && reader.MoveNext() && reader.MoveNext() ? LogMark.Read(reader.Payload) : null;
+        }
+        catch (StorageException failed) when (failed.Failure == StorageFailure.Io)
+        {
+            return null;
+        }
     }
 
     private void Measure(List<SegmentName> names)
@@ -228,7 +237,7 @@ internal sealed class LogOpening
         }
         catch (StorageException failed) when (failed.Failure == StorageFailure.Io && _options.SkipsOldDamage)
         {
-            return reader.TryStopReadingAhead() ? ReadChain(file, reader, name, isLast) : failed;
+            return failed;
         }
     }
 

@@ -96,6 +96,18 @@ public sealed class DonorTests
     }
 
     [Fact]
+    public void Member_ThatSeesANewDifference_Refuses_UntilItSeesAnAgreementAgain()
+    {
+        Compare(Asker, differs: false);
+        Compare(Third, differs: true);
+
+        Ask().Should().Be("its data may be wrong");
+        Compare(Asker, differs: false);
+        Compare(Third, differs: true);
+        Ask().Should().BeNull();
+    }
+
+    [Fact]
     public void Agreement_ThatHasEndedOnAFullDisk_IsNotFoundAfterARestart()
     {
         Compare(Third, differs: false);

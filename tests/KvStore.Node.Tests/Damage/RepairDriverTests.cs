@@ -78,6 +78,32 @@ public sealed class RepairDriverTests
     }
 
     [Fact]
+    public void Errors_OfOnlyTheOwnStore_ThatLastSomeSeconds_CostNoRepair()
+    {
+        var sector = new SimulatedDamage(DamageKind.SlowSector, ValueKey(Patient, 7));
+        Patient.Stores.Damage(Patient.Node!.StorePath, sector);
+        _scene.Cluster.World.After(TimeSpan.FromSeconds(5), Patient.Stores.Mend);
+        Invoking(() => Patient.Get("key7")).Should().Throw<StorageException>();
+
+        RunUntil<RepairStep.Keep>();
+
+        _asked.Should().Be(1);
+    }
+
+    [Fact]
+    public void LastReading_WithoutDescriptors_EndsTheFetch_AndSaysWhy()
+    {
+        _scene.DamagePatient();
+        _scene.OnScanStep = member =>
+        {
+            if (member == Patient && Count(Patient, TraceKind.SnapshotReceiveFinished) > 0)
+                throw new StorageException(StorageFailure.TooManyFiles, "too many open files");
+        };
+
+        RunUntil<RepairStep.Report>().Problem.Should().EndWith("a last time: too many open files");
+    }
+
+    [Fact]
     public void BadSector_IsReadOnlyOnceMoreAfterThePeerIsAsked_AlsoForAHash()
     {
         Patient.Stores.Damage(

@@ -7,8 +7,10 @@ namespace KvStore.Node.Tests;
 public sealed class RepairRulesTests
 {
     private const string MayBeWrong = "its data may be wrong";
+    private const string Differed = "its data was seen to differ from this member's";
     private const string NotCompared = "its data has not been compared with that of the other members yet";
-    private const string NoWitness = "its release does not check its data, and no other member can be compared with it";
+    private const string NoWitness =
+        "its release does not check its data, and no other voter is known to agree with it";
 
     private static readonly OwnStoreFacts _sound = new()
     {
@@ -38,29 +40,46 @@ public sealed class RepairRulesTests
     {
         var failure = new StorageException(kind, "failed") { IsStoreDamage = true };
 
-        RepairRules.Decide(failure, earlier, mayHaveDonor).Should().Be(next);
+        RepairRules.Decide(failure, [.. Enumerable.Repeat(failure, earlier)], mayHaveDonor).Should().Be(next);
     }
 
     [Fact]
     public void FailureOfTheLog_EndsTheProcess() =>
         RepairRules
-            .Decide(new StorageException("failed"), earlierFailures: 0, mayHaveDonor: true)
+            .Decide(new StorageException("failed"), earlier: [], mayHaveDonor: true)
             .Should()
             .Be(AfterFailure.Exit);
 
     [Fact]
-    public void Failures_WithALongRunOrANewStoreBetweenThem_DoNotAddUp()
+    public void ThirdFailure_ThatIsNotTheSecondAgain_ProvesNoDamage()
+    {
+        static StorageException Corrupt(string place) => new(StorageFailure.Corrupt, place) { IsStoreDamage = true };
+
+        RepairRules
+            .Decide(Corrupt("b"), [Corrupt("a"), Corrupt("a")], mayHaveDonor: true)
+            .Should()
+            .Be(AfterFailure.Exit);
+    }
+
+    [Theory]
+    [InlineData(3600, true, AfterFailure.StartAgain)]
+    [InlineData(3600, false, AfterFailure.Examine)]
+    [InlineData(1, true, AfterFailure.Examine)]
+    public void Failures_AddUp_UnlessTheMemberHasRunAndScrubbedBetweenThem(
+        int seconds,
+        bool wasScrubbed,
+        AfterFailure second
+    )
     {
         var failure = new StorageException("failed") { IsStoreDamage = true };
         var failures = new FailedStarts();
-        AfterFailure Fail(int servedSeconds) =>
-            failures.Add(failure, TimeSpan.FromSeconds(servedSeconds), mayHaveDonor: true);
+        var hadRecovered = RepairRules.HadRecovered(TimeSpan.FromSeconds(seconds), wasScrubbed);
+        failures.Add(failure, hadRecovered: false, mayHaveDonor: true);
 
-        AfterFailure[] decisions = [Fail(0), Fail(3600), Fail(1)];
+        failures.Add(failure, hadRecovered, mayHaveDonor: true).Should().Be(second);
+
         failures.OnFetched();
-
-        decisions.Should().Equal(AfterFailure.StartAgain, AfterFailure.StartAgain, AfterFailure.Examine);
-        Fail(0).Should().Be(AfterFailure.StartAgain);
+        failures.Add(failure, hadRecovered: false, mayHaveDonor: true).Should().Be(AfterFailure.StartAgain);
     }
 
     [Fact]
@@ -100,19 +119,22 @@ public sealed class RepairRulesTests
         RepairRules.RefusalToGive(_sound with { IsVoter = isVoter, OtherVoters = [.. others] }).Should().Be(refusal);
     }
 
-    /// <summary>The donor's digest is 1. Each digit is the digest of another peer, or 0 if it has none.</summary>
+    /// <summary>The donor's digest is 1. Each digit is the digest of another voter, or 0 if it has none.</summary>
     [Theory]
-    [InlineData(true, 'u', "", null)]
-    [InlineData(true, 'd', "1", "its data was seen to differ from this member's")]
-    [InlineData(false, 'd', "1", "its data was seen to differ from this member's")]
-    [InlineData(false, 'a', "", null)]
+    [InlineData(true, 'u', "0", null)]
+    [InlineData(true, 'd', "0", Differed)]
+    [InlineData(true, 'd', "100", Differed)]
+    [InlineData(true, 'd', "1", null)]
+    [InlineData(false, 'd', "2", Differed)]
+    [InlineData(false, 'a', "0", null)]
     [InlineData(false, 'a', "2", null)]
     [InlineData(false, 'a', "222", MayBeWrong)]
     [InlineData(false, 'u', "", NoWitness)]
     [InlineData(false, 'u', "0", NoWitness)]
+    [InlineData(false, 'u', "2", NoWitness)]
     [InlineData(false, 'u', "1", null)]
-    [InlineData(false, 'u', "2", MayBeWrong)]
-    public void Peer_OfAnOlderRelease_IsAskedOnlyWithAWitness(
+    [InlineData(false, 'u', "100", NotCompared)]
+    public void Peer_IsAsked_UnlessItHasDiffered_OrItsOlderReleaseLacksWitnesses(
         bool checksItself,
         char agreement,
         string digests,
@@ -123,6 +145,26 @@ public sealed class RepairRulesTests
         var others = digests.Select(static (digit, i) => Peer(2 + i, (uint)(digit - '0')));
 
         RepairRules.RefusalToAsk(donor, [donor, .. others]).Should().Be(refusal);
+    }
+
+    [Fact]
+    public void Learner_IsNoWitness()
+    {
+        var donor = Peer(1, digest: 1) with { ChecksItself = false };
+
+        RepairRules
+            .RefusalToAsk(donor, [donor, Peer(2, digest: 2), Peer(3, digest: 1) with { IsLearner = true }])
+            .Should()
+            .Be(NoWitness);
+    }
+
+    [Fact]
+    public void Agreements_WithPeersThatDifferNow_CountForNeither()
+    {
+        var donor = Peer(1, digest: 1) with { Agreement = Agreement.Agrees };
+        var other = Peer(2, digest: 2) with { Agreement = Agreement.Agrees };
+
+        RepairRules.RefusalToAsk(donor, [donor, other]).Should().StartWith("it differs from another member now");
     }
 
     [Fact]

@@ -134,6 +134,7 @@ public sealed class StoreFetchTests
     public void Manifest_ThatArrivesTwice_DoesNotEndTheTransfer()
     {
         var repair = _scene.Ask();
+        _scene.Cluster.Until(() => repair.Stage != FetchStage.Planned, "an expected store");
         Patient.Process.Hang(TimeSpan.FromSeconds(11), "background");
 
         _scene.Cluster.Until(() => repair.Stage is FetchStage.Confirmed or FetchStage.Failed, "the end of the fetch");

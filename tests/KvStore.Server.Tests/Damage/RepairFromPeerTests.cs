@@ -157,6 +157,9 @@ public sealed class RepairFromPeerTests
         await cluster.StartMembersAsync(damaged, odd, sound);
         await damaged.UntilLoggedAsync("this member and a peer have different data");
         await odd.UntilLoggedAsync("this member and a peer have different data");
+        await Until.TrueAsync(async () =>
+            (await MetricsOfAsync(sound)).Split("\nkvstore_peer_data_differs{").Length == 3
+        );
         foreach (var member in cluster.Members)
             await member.KillAsync();
         await File.WriteAllTextAsync(
@@ -175,27 +178,22 @@ public sealed class RepairFromPeerTests
     }
 
     [Fact]
-    public async Task StartupProbe_ThatAsksForReadiness_SucceedsOnce_UnlessLivenessIsProbed()
+    public async Task StartupProbe_ThatAsksForReadiness_SucceedsOnce_DuringALongRepair()
     {
+        using var disk = await HangingDisk.CreateAsync();
         using var cluster = await StartAsync(members: 3);
-        foreach (var member in cluster.Members)
-            await member.TerminateAsync();
-        var (starting, running) = (cluster.Members[0], cluster.Members[1]);
-        foreach (var member in new[] { starting, running })
-        {
-            File.Delete(TableOf(cluster, member, DamagedKey));
-            member.Start();
-        }
-
-        using var other = new HttpClient();
+        await cluster.Members[0].TerminateAsync();
+        var member = cluster.Substitute(cluster.Members[0].In(disk.Environment));
+        File.Delete(TableOf(cluster, member, DamagedKey));
+        disk.Hang(DiskCall.Write, "repairs");
         using var kubelet = new HttpClient();
         kubelet.DefaultRequestHeaders.UserAgent.ParseAdd("kube-probe/1.34");
-        await Until.TrueAsync(() => ProbeAsync(other, starting, "/livez"));
-        await Until.TrueAsync(() => ProbeAsync(kubelet, running, "/livez"));
 
-        (await ProbeReadinessAsync(other, starting)).Should().Be("---------");
-        (await ProbeReadinessAsync(kubelet, starting)).Should().Be("------+--");
-        (await ProbeReadinessAsync(kubelet, running)).Should().Be("---------");
+        member.Start();
+
+        await Until.TrueAsync(() => ProbeAsync(kubelet, member, "/readyz"));
+        (await ProbeAsync(kubelet, member, "/readyz")).Should().BeFalse();
+        member.Process.Errors.Should().NotContain(Repaired);
     }
 
     [Fact]
@@ -292,15 +290,6 @@ public sealed class RepairFromPeerTests
             $"--initial-cluster={everyone}",
             $"--initial-advertise-peer-urls={cluster.InitialCluster([member]).Split('=')[1]}"
         );
-    }
-
-    /// <summary>Returns a sign for each of nine probes: + if it has succeeded, and - if not.</summary>
-    private static async Task<string> ProbeReadinessAsync(HttpClient prober, ServerProcess member)
-    {
-        var signs = "";
-        while (signs.Length < 9)
-            signs += await ProbeAsync(prober, member, "/readyz") ? '+' : '-';
-        return signs;
     }
 
     private static async Task<bool> ProbeAsync(HttpClient prober, ServerProcess member, string path)

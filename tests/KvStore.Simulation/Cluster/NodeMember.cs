@@ -222,7 +222,7 @@ internal sealed class NodeMember : IReplies<Reply>
     private bool TryContinueAfter(StorageException failure)
     {
         var served = Node is null ? TimeSpan.Zero : _run.World.Now - _startedAt;
-        var decision = _failures.Add(failure, served, mayHaveDonor: true);
+        var decision = _failures.Add(failure, RepairRules.HadRecovered(served, _known.WasScrubbed), mayHaveDonor: true);
         if (decision == AfterFailure.Exit)
             return false;
         _run.World.Sometimes($"the store failed {(Node is null ? "a start" : "a lane")}: {decision}");

@@ -63,7 +63,7 @@ internal sealed class SimulatedRepairs
         switch (_driver.Next(_process.Now))
         {
             case RepairStep.Survey:
-                _driver.OnSurveyed([.. Peers().Select(FactsOf)]);
+                _driver.OnSurveyed([.. OtherMembers().Select(FactsOf)]);
                 break;
             case RepairStep.Ask ask:
                 Ask(ask.Fetch);
@@ -93,12 +93,11 @@ internal sealed class SimulatedRepairs
         StepLater();
     }
 
-    /// <summary>A storeless member knows the peers that have dialled it.</summary>
-    private IEnumerable<MemberId> Peers()
+    /// <summary>A storeless member gets the list from a peer.</summary>
+    private IEnumerable<StateMachine.Member> OtherMembers()
     {
-        if (_target is not KvNode node)
-            return _run.Active.Select(static peer => peer.Id).Where(peer => Reach(peer) is not null);
-        return node.Status.Members.Select(static peer => peer.Id).Where(peer => peer != _member.Id);
+        var knowing = _member.Node ?? _run.Active.FirstOrDefault(peer => Reach(peer.Id) is not null)?.Node;
+        return knowing?.Status.Members.Where(peer => peer.Id != _member.Id) ?? [];
     }
 
     /// <summary>The peer, if it runs with its store and a call gets through.</summary>
@@ -108,18 +107,18 @@ internal sealed class SimulatedRepairs
         return isCut || id == _member.Id ? null : _run.Active.FirstOrDefault(peer => peer.Id == id && peer.IsUp);
     }
 
-    private DonorFacts FactsOf(MemberId id)
+    private DonorFacts FactsOf(StateMachine.Member listed)
     {
+        var id = listed.Id;
         var peer = Reach(id);
-        var status = _member.Node?.Status;
         return new DonorFacts(id)
         {
             IsConnected = peer is not null,
             Agreement = _agreements.With(id),
             ChecksItself = _run.Network.Features(id).HasFlag(PeerFeatures.ComparedDonors),
             Digest = peer is null ? [] : DifferingData.DigestOf(peer),
-            IsLearner = status?.Members.Any(member => member.Id == id && member.IsLearner) ?? false,
-            IsLeader = status?.Leader == id,
+            IsLearner = listed.IsLearner,
+            IsLeader = _member.Node?.Status.Leader == id,
         };
     }
 

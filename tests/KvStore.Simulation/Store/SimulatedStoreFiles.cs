@@ -43,5 +43,9 @@ internal sealed class SimulatedStoreFiles
             _durable = _unflushed[surviving - 1];
         _unflushed.Clear();
         OpenedBy = null;
+        // Values that never reached the disk leave no damaged block behind.
+        using var values = new SimulatedScan(_durable, "R"u8, "S"u8);
+        if (Damage is { IsOfValue: true } && !values.MoveNext())
+            Damage = null;
     }
 }

@@ -72,8 +72,8 @@ public sealed class SimulatedProcess
     }
 
     /// <summary>
-    /// Lets a call of one of the named lanes take this long. The rest of the running action sees the later time, and the
-    /// lanes hang until then.
+    /// Lets a call of one of the named lanes take this long. The rest of the running action sees the later time, and
+    /// the lanes hang until then.
     /// </summary>
     public void Block(TimeSpan span, params ReadOnlySpan<string> lanes)
     {

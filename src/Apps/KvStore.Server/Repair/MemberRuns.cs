@@ -34,7 +34,7 @@ internal sealed class MemberRuns(
         while (!ending.Task.IsCompleted)
         {
             if (await TryStartAsync() is { } failure)
-                await AfterFailureAsync(failure, served: TimeSpan.Zero);
+                await AfterFailureAsync(failure, hadRecovered: false);
             else
                 await ServeAsync(_server!);
         }
@@ -77,16 +77,19 @@ internal sealed class MemberRuns(
                 Install(server.Parts, fetched.Fetch);
                 break;
             case RestartCause.StoreFailed failed:
-                await AfterFailureAsync(failed.Failure, served);
+                await AfterFailureAsync(
+                    failed.Failure,
+                    RepairRules.HadRecovered(served, server.Parts.Damage.WasScrubbed)
+                );
                 break;
         }
     }
 
-    private async Task AfterFailureAsync(StorageException failure, TimeSpan served)
+    private async Task AfterFailureAsync(StorageException failure, bool hadRecovered)
     {
         var files = new OsFileSystem();
         var mayHaveDonor = StorelessNode.MayHaveDonor(files, NodeSetup.DirectoriesInUse(files, options));
-        var decision = _failures.Add(failure, served, mayHaveDonor);
+        var decision = _failures.Add(failure, hadRecovered, mayHaveDonor);
         if (decision == AfterFailure.Exit)
             ExceptionDispatchInfo.Throw(failure);
         if (decision == AfterFailure.StartAgain)

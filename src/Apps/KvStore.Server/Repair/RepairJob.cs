@@ -10,13 +10,13 @@ namespace KvStore.Server;
 /// <param name="driver">Decides each step.</param>
 /// <param name="network">Reaches the peers.</param>
 /// <param name="agreements">The member's last comparisons with the voters.</param>
-/// <param name="peers">Lists the other members, as far as this member knows them.</param>
+/// <param name="listPeers">Lists all other members, or none if that list cannot be had.</param>
 internal sealed class RepairJob(
     ServerParts parts,
     RepairDriver driver,
     PeerNetwork network,
     PeerAgreements agreements,
-    Func<IEnumerable<KnownPeer>> peers
+    Func<CancellationToken, Task<IEnumerable<KnownPeer>>> listPeers
 )
 {
     private string NoRepairNow =>
@@ -37,7 +37,9 @@ internal sealed class RepairJob(
         }
 
         var driver = new RepairDriver(member.Node, parts.Damage, parts.Repairs, () => member.Gate.History);
-        return new RepairJob(parts, driver, member.Peers.Network, member.Services.Digests.Agreements, ListPeers);
+        return new RepairJob(parts, driver, member.Peers.Network, member.Services.Digests.Agreements, _ =>
+            Task.FromResult(ListPeers())
+        );
     }
 
     /// <summary>Sleeps while the store is sound. Returns when another store must be installed.</summary>
@@ -65,7 +67,8 @@ internal sealed class RepairJob(
                     await Task.Delay(DonorCalls.StagePoll, stopping);
                     break;
                 case RepairStep.Survey:
-                    driver.OnSurveyed(await Task.WhenAll(peers().Select(peer => FactsOfAsync(peer, stopping))));
+                    var peers = await listPeers(stopping);
+                    driver.OnSurveyed(await Task.WhenAll(peers.Select(peer => FactsOfAsync(peer, stopping))));
                     break;
                 case RepairStep.Ask ask:
                     var donor = ("from", ask.Fetch.Donor.ToString());
@@ -98,5 +101,5 @@ internal sealed class RepairJob(
     }
 }
 
-/// <summary>Another member. A storeless member knows only its ID.</summary>
-internal readonly record struct KnownPeer(Primitives.MemberId Id, bool IsLearner = false, bool IsLeader = false);
+/// <summary>Another member, as a list of members shows it.</summary>
+internal readonly record struct KnownPeer(Primitives.MemberId Id, bool IsLearner, bool IsLeader);

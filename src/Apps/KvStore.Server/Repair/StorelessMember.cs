@@ -1,8 +1,11 @@
+using Google.Protobuf;
+using KvStore.Grpc;
 using KvStore.Node;
 using KvStore.PeerTransport;
 using KvStore.Platform;
 using KvStore.Platform.Linux;
 using KvStore.Primitives;
+using KvStore.Protocol.Etcd;
 using KvStore.RocksDb;
 
 namespace KvStore.Server;
@@ -16,9 +19,12 @@ namespace KvStore.Server;
 /// <param name="decision">What <see cref="RepairRules.Decide"/> has made of it.</param>
 internal sealed class StorelessMember(ServerParts parts, StorageException failure, AfterFailure decision)
 {
-    private const string Waiting = "the store is damaged; fetching the store of a peer";
+    private const string Waiting = "the store cannot be read; reading it again, or else fetching the store of a peer";
 
     private static readonly TimeSpan _surveyPause = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>A peer answers from its memory.</summary>
+    private static readonly TimeSpan _listTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>Returns the fetch to install, or null if the member's own store can be read again.</summary>
     /// <exception cref="StorageException">No peer has sent a store. The member's data is unchanged.</exception>
@@ -64,8 +70,10 @@ internal sealed class StorelessMember(ServerParts parts, StorageException failur
         {
             var driver = new RepairDriver(node, parts.Damage, parts.Repairs, () => node.History);
             var agreements = new PeerAgreements(new AgreementFile(parts.Files, options));
-            IEnumerable<KnownPeer> ListPeers() => gate.Donors.Select(static donor => new KnownPeer(donor));
-            return await new RepairJob(parts, driver, network, agreements, ListPeers).RunAsync(stop);
+            var job = new RepairJob(parts, driver, network, agreements, token =>
+                ListPeersAsync(node, gate, network, token)
+            );
+            return await job.RunAsync(stop);
         }
         finally
         {
@@ -73,6 +81,37 @@ internal sealed class StorelessMember(ServerParts parts, StorageException failur
             await dialling.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             await Listeners.StopAsync(listener);
         }
+    }
+
+    /// <summary>Gets the list of members from the first peer that answers. Empty if none does.</summary>
+    private static async Task<IEnumerable<KnownPeer>> ListPeersAsync(
+        StorelessNode node,
+        StorelessGate gate,
+        PeerNetwork network,
+        CancellationToken stop
+    )
+    {
+        foreach (var peer in gate.Donors)
+        {
+            try
+            {
+                var answer = await network.CallAsync(peer, PeerCallNames.Members, default, _listTimeout, stop);
+                var others = MemberListResponse
+                    .Parser.ParseFrom(answer.Span)
+                    .Members.Where(member => member.ID != node.Self.Value);
+                return others.Select(static member => new KnownPeer(
+                    new MemberId(member.ID),
+                    member.IsLearner,
+                    IsLeader: false
+                ));
+            }
+            catch (Exception silent) when (silent is GrpcException or InvalidProtocolBufferException)
+            {
+                // The peer has gone, or is storeless, too.
+            }
+        }
+
+        return [];
     }
 
     /// <summary>Peers that cannot dial this member connect only after this member has dialled them.</summary>

@@ -60,7 +60,7 @@ internal sealed class StartProbes(
     public void ShowStoreless(MemberId self)
     {
         _metricsPage = () => StorelessMetrics.Of(self);
-        _grace = new StartupProbeGrace();
+        _grace = new StartupProbeGrace(TimeProvider.System);
     }
 
     /// <summary>
@@ -137,7 +137,7 @@ internal sealed class StartProbes(
             "/health" => (false, $$"""{"health":"false","reason":"{{escaped}}"}""" + "\n"),
             _ => (false, reason + "\n"),
         };
-        var passes = _grace?.Passes(http.Request, isOK) ?? isOK;
+        var passes = _grace?.Passes(http.Request.Headers.UserAgent.ToString(), isOK) ?? isOK;
         http.Response.StatusCode = passes ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
         http.Response.ContentType = "text/plain; charset=utf-8";
         return http.Response.WriteAsync(text);

@@ -1,5 +1,3 @@
-using Microsoft.AspNetCore.Http;
-
 namespace KvStore.Server;
 
 /// <summary>
@@ -7,25 +5,24 @@ namespace KvStore.Server;
 /// the member after four minutes, and a longer repair would begin anew for ever. Any thread.
 /// </summary>
 /// <remarks>
-/// The kubelet sends no liveness probe until the startup probe has succeeded once, and sends no startup probe after
-/// that (kubernetes.io, "Pod Lifecycle"). So one false success is enough, and a pod whose liveness is probed never gets
-/// it.
+/// The kubelet sends no liveness probe until the startup probe has succeeded once, and no startup probe after that. So
+/// one false success is enough, and a pod whose liveness is probed does not need it.
 /// </remarks>
-internal sealed class StartupProbeGrace
+internal sealed class StartupProbeGrace(TimeProvider time)
 {
-    /// <summary>kubeadm's startup probe may fail 24 times, and any liveness probe comes sooner than this.</summary>
-    internal const int FailuresMax = 6;
+    /// <summary>Three times the usual period of a liveness probe.</summary>
+    private static readonly TimeSpan _livenessPauseMax = TimeSpan.FromSeconds(30);
 
-    private int _failures;
-    private volatile bool _isLivenessProbed;
+    private readonly long _began = time.GetTimestamp();
+    private bool _isOver;
 
     /// <summary>True if this probe must succeed, although <paramref name="isOK"/> may say otherwise.</summary>
-    public bool Passes(HttpRequest probe, bool isOK)
+    public bool Passes(string userAgent, bool isOK)
     {
-        if (!probe.Headers.UserAgent.ToString().StartsWith("kube-probe/", StringComparison.Ordinal))
+        var isKubelet = userAgent.StartsWith("kube-probe/", StringComparison.Ordinal);
+        if (!isKubelet || (!isOK && time.GetElapsedTime(_began) < _livenessPauseMax))
             return isOK;
-        if (isOK)
-            _isLivenessProbed = true;
-        return isOK || (!_isLivenessProbed && Interlocked.Increment(ref _failures) == FailuresMax + 1);
+        var wasOver = Interlocked.Exchange(ref _isOver, true);
+        return isOK || !wasOver;
     }
 }

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Linq;
 using KvStore.Primitives;
 
 namespace KvStore.Node;
@@ -31,7 +32,11 @@ public sealed class PeerAgreements(AgreementFile? file)
         if (last.Differs && !verdict.Differs && verdict.Index < last.Index)
             return;
         var isChanged = With(voter) != verdict.Agreement;
-        _verdicts = _verdicts.RemoveRange(removed).SetItem(voter, verdict);
+        var verdicts = _verdicts.RemoveRange(removed);
+        // A new difference may be this member's own, so each earlier agreement must be seen again.
+        if (isChanged && verdict.Differs)
+            verdicts = verdicts.RemoveRange(verdicts.Keys.Where(peer => With(peer) == Agreement.Agrees));
+        _verdicts = verdicts.SetItem(voter, verdict);
         if (file is not null && (isChanged || !IsSaved))
             IsSaved = file.TryWrite(_verdicts);
     }

@@ -17,8 +17,8 @@ public sealed record DonorFacts(MemberId Id)
     /// <summary>The peer's digest now. Empty if it has none, or does not answer.</summary>
     public required IReadOnlyList<DigestPoint> Digest { get; init; }
 
-    /// <summary>False also if the member that asks has no list of members.</summary>
     public bool IsLearner { get; init; }
 
+    /// <summary>False also if the member that asks is storeless, and so knows no leader.</summary>
     public bool IsLeader { get; init; }
 }

@@ -8,21 +8,23 @@ namespace KvStore.Node;
 /// </summary>
 public sealed class FailedStarts
 {
-    private int _inARow;
+    private readonly List<StorageException> _inARow = [];
 
     /// <summary>True if the store has failed in this process. The next start must then scrub it at once.</summary>
-    public bool IsStoreSuspected => _inARow > 0;
+    public bool IsStoreSuspected => _inARow.Count > 0;
 
     /// <param name="failure">What has ended the start or the lane.</param>
-    /// <param name="served">How long the member has run after its start. Zero if the start has failed.</param>
+    /// <param name="hadRecovered">The result of <see cref="RepairRules.HadRecovered"/>.</param>
     /// <param name="mayHaveDonor">The result of <see cref="StorelessNode.MayHaveDonor"/>.</param>
-    public AfterFailure Add(StorageException failure, TimeSpan served, bool mayHaveDonor)
+    public AfterFailure Add(StorageException failure, bool hadRecovered, bool mayHaveDonor)
     {
-        var earlier = RepairRules.FailuresInARow(_inARow, served);
-        _inARow = earlier + 1;
-        return RepairRules.Decide(failure, earlier, mayHaveDonor);
+        if (hadRecovered)
+            _inARow.Clear();
+        var decision = RepairRules.Decide(failure, _inARow, mayHaveDonor);
+        _inARow.Add(failure);
+        return decision;
     }
 
     /// <summary>Call this after a fetched store was installed, or was found not to fit.</summary>
-    public void OnFetched() => _inARow = 0;
+    public void OnFetched() => _inARow.Clear();
 }

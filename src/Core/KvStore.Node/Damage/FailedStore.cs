@@ -27,10 +27,22 @@ internal sealed class FailedStore(
     {
         if (proof is not null)
             throw proof;
-        if (position.Length == 0 && !PassesInspection())
+        try
+        {
+            if (position.Length == 0)
+            {
+                Dispose();
+                inspection.RunAsStart();
+            }
+
+            return new StoreDamage(stores, path).Watch(() => (_open ??= Open()).Scrub(position, bytesMax));
+        }
+        catch (StorageException failed) when (!failed.IsStoreDamage)
+        {
+            // No other store can mend this failure. So the pass ends, and the next start meets the failure and reports
+            // it.
             return null;
-        _open ??= stores.OpenForReading(path) ?? throw new StorageException(StorageFailure.NotFound, $"{path} is gone");
-        return _open.Scrub(position, bytesMax);
+        }
     }
 
     public void Dispose()
@@ -39,20 +51,6 @@ internal sealed class FailedStore(
         _open = null;
     }
 
-    /// <summary>
-    /// False if a start would fail for a reason that no other store can mend. That start then reports it.
-    /// </summary>
-    private bool PassesInspection()
-    {
-        Dispose();
-        try
-        {
-            inspection.RunAsStart();
-            return true;
-        }
-        catch (StorageException failed) when (!failed.IsStoreDamage)
-        {
-            return false;
-        }
-    }
+    private IOrderedStore Open() =>
+        stores.OpenForReading(path) ?? throw new StorageException(StorageFailure.NotFound, $"{path} is gone");
 }

@@ -14,6 +14,7 @@ public sealed class KnownDamage
     private volatile Owner? _owner;
     private Finding? _finding;
     private bool _needsPass;
+    private volatile bool _wasScrubbed;
 
     /// <summary>Called by the Background lane when <see cref="IsConfirmed"/> becomes true.</summary>
     public Action? OnConfirmed
@@ -27,6 +28,9 @@ public sealed class KnownDamage
 
     /// <inheritdoc cref="RepairRules.IsDamaged"/>
     public bool IsConfirmed => Present is { } finding && RepairRules.IsDamaged(finding.FailedReadings);
+
+    /// <summary>True once a pass of the scrub has ended.</summary>
+    public bool WasScrubbed => _wasScrubbed;
 
     /// <summary>True if the scrub has yet to begin a pass that looks for the cause of a failure.</summary>
     internal bool NeedsPass => Volatile.Read(ref _needsPass);
@@ -72,8 +76,18 @@ public sealed class KnownDamage
         return readings;
     }
 
-    /// <summary>Forgets a failure that has passed, such as an error of a network volume.</summary>
-    internal void Clear() => Volatile.Write(ref _finding, null);
+    /// <summary>
+    /// Forgets a failure that has passed, such as an error of a network volume. True if there was one.
+    /// </summary>
+    internal bool OnScrubbed()
+    {
+        _wasScrubbed = true;
+        // A read that has failed meanwhile may have met damage behind the scrub, so it gets a pass of its own.
+        if (Cause is null || NeedsPass)
+            return false;
+        Volatile.Write(ref _finding, null);
+        return true;
+    }
 
     /// <summary>
     /// False if the store is suspected already. Of many threads that meet damage, the first reports it.

@@ -63,7 +63,9 @@ public sealed class RepairDriver(IRepairTarget target, KnownDamage damage, Repai
         _stage = Stage.Asking;
         if (peers.Count == 0)
             _problems.Add(
-                IsStoreless ? "no peer has connected" : $"there is no other member; {Remedies.SaveReadableKeys}"
+                IsStoreless
+                    ? "no peer with a store has connected"
+                    : $"there is no other member; {Remedies.SaveReadableKeys}"
             );
         foreach (var peer in RepairRules.InOrderOfAsking(peers))
         {

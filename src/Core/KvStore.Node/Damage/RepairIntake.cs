@@ -1,3 +1,4 @@
+using KvStore.Platform;
 using KvStore.Primitives;
 
 namespace KvStore.Node;
@@ -67,6 +68,13 @@ internal sealed class RepairIntake(NodeOptions options, RepairRoom room, StoreCa
 
     /// <summary>Call this when the scrub has failed.</summary>
     public void OnReadingFailed() => _fetch?.Confirm();
+
+    /// <summary>Call this when the scrub has failed for a reason that says nothing of the store.</summary>
+    public void OnReadingImpossible(StorageException failed)
+    {
+        if (AwaitsReading)
+            _fetch!.Fail($"this member cannot read its own store a last time: {failed.Message}");
+    }
 
     public void Tick(Instant now)
     {

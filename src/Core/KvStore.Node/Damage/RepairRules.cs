@@ -20,7 +20,7 @@ public static class RepairRules
     /// <summary>A slow sector may keep the Background lane for at most about a sixth of its time.</summary>
     private const int PausePerFailedRead = 5;
 
-    /// <summary>A member that has served for this long has got past the failures of its earlier starts.</summary>
+    /// <summary>A member that fails sooner than this after its start has not recovered.</summary>
     private static readonly TimeSpan _soundRun = TimeSpan.FromMinutes(1);
 
     /// <summary>
@@ -44,6 +44,13 @@ public static class RepairRules
     /// </summary>
     public static bool NeedsLastReading(RepairCause cause) => cause == RepairCause.Damage;
 
+    /// <summary>
+    /// How long after the scrub's first failure the last reading may begin. A volume or its network may fail all reads
+    /// for some seconds, whereas wrong bytes and missing files stay as they are.
+    /// </summary>
+    public static TimeSpan TimeToLastReading(StorageFailure failure) =>
+        failure == StorageFailure.Io ? TimeSpan.FromSeconds(10) : TimeSpan.Zero;
+
     /// <summary>The pause before the scrub tries a place again that it could not read.</summary>
     /// <param name="failedReadings">As in <see cref="IsDamaged"/>.</param>
     /// <param name="took">How long the failed read has taken.</param>
@@ -58,28 +65,33 @@ public static class RepairRules
 
     // What follows a failed lane or start
 
-    /// <summary>The number of earlier failures that count against a member which has failed again.</summary>
-    /// <param name="failures">The failures of this process since it last replaced its store.</param>
+    /// <summary>
+    /// True if a member that has failed again has got past its earlier failures, so that those do not count.
+    /// </summary>
     /// <param name="served">How long the member has run after its last start. Zero if that start has failed.</param>
-    public static int FailuresInARow(int failures, TimeSpan served) => served < _soundRun ? failures : 0;
+    /// <param name="wasScrubbed">True if the scrub has read all of the store in that time.</param>
+    public static bool HadRecovered(TimeSpan served, bool wasScrubbed) => wasScrubbed && served >= _soundRun;
 
     /// <param name="failure">What has ended the start or the lane.</param>
-    /// <param name="earlierFailures">The result of <see cref="FailuresInARow"/>.</param>
+    /// <param name="earlier">The failures of the store that came before it in a row, oldest first.</param>
     /// <param name="mayHaveDonor">The result of <see cref="StorelessNode.MayHaveDonor"/>.</param>
-    public static AfterFailure Decide(StorageException failure, int earlierFailures, bool mayHaveDonor)
+    public static AfterFailure Decide(
+        StorageException failure,
+        IReadOnlyList<StorageException> earlier,
+        bool mayHaveDonor
+    )
     {
         if (!failure.IsStoreDamage)
             return AfterFailure.Exit;
-        if (earlierFailures == 0)
+        if (earlier.Count == 0)
             return AfterFailure.StartAgain;
         if (!mayHaveDonor)
             return AfterFailure.Exit;
-        if (earlierFailures == 1)
+        if (earlier.Count == 1)
             return AfterFailure.Examine;
-        // All of the store could be read. Wrong content shows only when it is used, but other errors are the disk's.
-        return earlierFailures == 2 && failure.Failure == StorageFailure.Corrupt
-            ? AfterFailure.Fetch
-            : AfterFailure.Exit;
+        // All of the store could be read. But wrong content shows only when it is used, and then each time alike.
+        var isRepeated = earlier is [_, var last] && last.Message == failure.Message;
+        return isRepeated && failure.Failure == StorageFailure.Corrupt ? AfterFailure.Fetch : AfterFailure.Exit;
     }
 
     // Who may give a store, and in which order
@@ -100,25 +112,40 @@ public static class RepairRules
 
     /// <summary>Why this member must not ask a peer for its store, or null.</summary>
     /// <param name="donor">One of <paramref name="peers"/>.</param>
-    /// <param name="peers">All peers that this member knows.</param>
+    /// <param name="peers">All other members of the cluster.</param>
     public static string? RefusalToAsk(DonorFacts donor, IReadOnlyList<DonorFacts> peers)
     {
-        if (donor.Agreement == Agreement.Differs)
-            return "its data was seen to differ from this member's";
         if (!donor.IsConnected)
             return "it is not connected";
+        var voters = peers.Where(static peer => !peer.IsLearner).ToList();
+        var witnesses = voters.Where(voter => voter != donor).ToList();
+        Agreement Now(DonorFacts witness) =>
+            DigestVerdict.Of(donor.Digest, witness.Digest)?.Agreement ?? Agreement.Unknown;
+
+        // The data of a majority is right, also for a member whose own data has differed. This member counts as a
+        // voter.
+        var donorVotes = donor.IsLearner ? 0 : 1;
+        var majority = ((voters.Count + 1) / 2) + 1;
+        if (donorVotes + witnesses.Count(witness => Now(witness) == Agreement.Agrees) >= majority)
+            return null;
+        if (donor.Agreement == Agreement.Differs)
+            return "its data was seen to differ from this member's";
+        var hasAgreed = donor.Agreement == Agreement.Agrees;
+        if (
+            hasAgreed
+            && witnesses.Exists(witness => witness.Agreement == Agreement.Agrees && Now(witness) == Agreement.Differs)
+        )
+            return "it differs from another member now, although both have agreed with this member";
         if (donor.ChecksItself)
             return null;
+
         // An older release gives its store before it has compared it, so the member that asks must do that.
-        var witnesses = peers
-            .Where(peer => peer != donor)
-            .Select(peer => DigestVerdict.Of(donor.Digest, peer.Digest)?.Agreement ?? Agreement.Unknown)
-            .Append(donor.Agreement)
-            .Where(static agreement => agreement != Agreement.Unknown)
-            .ToList();
-        return witnesses.Count == 0
-            ? "its release does not check its data, and no other member can be compared with it"
-            : RefusalByTally(witnesses, ownVotes: 1);
+        List<Agreement> tally = [.. witnesses.Select(Now)];
+        if (hasAgreed)
+            tally.Add(Agreement.Agrees);
+        return tally.Contains(Agreement.Agrees)
+            ? RefusalByTally(tally, donorVotes)
+            : "its release does not check its data, and no other voter is known to agree with it";
     }
 
     /// <summary>Followers come first, because the leader has the most work, and learners are often far away.</summary>

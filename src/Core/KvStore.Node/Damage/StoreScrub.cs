@@ -26,6 +26,9 @@ internal sealed class StoreScrub(NodeOptions options, NodePlatform platform, Rep
     private Instant? _due;
     private bool _isQuick;
 
+    /// <summary>Null unless a step of this pass has failed.</summary>
+    private Instant? _lastReadingDue;
+
     /// <summary>The time of the next step.</summary>
     public Instant Due => _due ?? default;
 
@@ -36,7 +39,7 @@ internal sealed class StoreScrub(NodeOptions options, NodePlatform platform, Rep
         if (!_isQuick && _damage.TryBeginPass())
             BeginQuickPass(now);
         _due ??= ScrubPace.NextStep(options, store.FileBytes, now);
-        if (!repairs.AwaitsReading && (repairs.HoldsLog || now < _due))
+        if (!IsDue(now))
             return false;
         _position ??= LoadPosition(store);
         _passBegan ??= now;
@@ -61,6 +64,13 @@ internal sealed class StoreScrub(NodeOptions options, NodePlatform platform, Rep
         return goesOn;
     }
 
+    private bool IsDue(Instant now)
+    {
+        if (repairs.AwaitsReading)
+            return _lastReadingDue is not { } due || now >= due;
+        return !repairs.HoldsLog && now >= _due;
+    }
+
     private void BeginQuickPass(Instant now)
     {
         _isQuick = true;
@@ -74,11 +84,13 @@ internal sealed class StoreScrub(NodeOptions options, NodePlatform platform, Rep
         var now = platform.Now();
         if (!failed.MayBeDamage)
         {
+            repairs.OnReadingImpossible(failed);
             _due = now + ScrubPace.PauseMax;
             return;
         }
 
         _isQuick = true;
+        _lastReadingDue ??= began + RepairRules.TimeToLastReading(failed.Failure);
         var failedReadings = _damage.OnScrubFailed(store.Path, failed);
         repairs.OnReadingFailed();
         _due = now + RepairRules.PauseBeforeReading(failedReadings, took: now - began);
@@ -87,12 +99,10 @@ internal sealed class StoreScrub(NodeOptions options, NodePlatform platform, Rep
     private void EndPass(IScrubbedStore store, Instant now)
     {
         var began = _passBegan!.Value;
-        // A read that has failed meanwhile may have met damage behind the position, so it gets a pass of its own.
-        var isCleared = _damage.Cause is not null && !_damage.NeedsPass;
-        if (isCleared)
-            _damage.Clear();
+        var isCleared = _damage.OnScrubbed();
         platform.Trace.Emit(new TraceEvent(TraceKind.StoreScrubbed, (ulong)(now - began).Ticks, isCleared ? 1UL : 0));
         _isQuick = false;
+        _lastReadingDue = null;
         _position = [];
         _passBegan = null;
         _due = ScrubPace.NextPass(options, store.FileBytes, began, now);

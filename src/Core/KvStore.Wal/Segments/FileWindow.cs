@@ -19,6 +19,9 @@ internal sealed class FileWindow
     private long _start;
     private int _count;
 
+    /// <summary>False after a failed read. A bad sector then fails only the reads that need it.</summary>
+    private bool _readsAhead = true;
+
     public FileWindow(IFile file, int bytes = ChunkBytes)
     {
         _file = file;
@@ -27,11 +30,6 @@ internal sealed class FileWindow
     }
 
     public long Length { get; }
-
-    /// <summary>
-    /// If false, only the pages with the requested bytes are read, so a bad sector fails no read of its neighbours.
-    /// </summary>
-    public bool ReadsAhead { get; set; } = true;
 
     /// <summary>The file's bytes at an offset. Valid until the next call.</summary>
     public ReadOnlySpan<byte> At(long offset, int count)
@@ -47,12 +45,25 @@ internal sealed class FileWindow
 
     private void Load(long offset, int count)
     {
+        try
+        {
+            Fill(offset, count);
+        }
+        catch (StorageException failed) when (failed.Failure == StorageFailure.Io && _readsAhead)
+        {
+            _readsAhead = false;
+            Fill(offset, count);
+        }
+    }
+
+    private void Fill(long offset, int count)
+    {
         if (count > _buffer.Length)
             _buffer = LargeArrays.Allocate(count);
         _start = offset;
         _count = 0;
         var wanted = (int)Math.Min(_buffer.Length, Length - offset);
-        if (!ReadsAhead)
+        if (!_readsAhead)
             wanted = (int)Math.Min(wanted, NextPage(offset + count - 1) - offset);
         while (_count < wanted)
         {

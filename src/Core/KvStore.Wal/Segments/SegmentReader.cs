@@ -65,17 +65,6 @@ internal sealed class SegmentReader
     }
 
     /// <summary>
-    /// Lets further reads leave out the pages that they do not need, because one of those may be unreadable. False if
-    /// they do so already.
-    /// </summary>
-    public bool TryStopReadingAhead()
-    {
-        var didReadAhead = _window.ReadsAhead;
-        _window.ReadsAhead = false;
-        return didReadAhead;
-    }
-
-    /// <summary>
     /// Skips the damage at <see cref="NextOffset"/>, so that a new chain begins with the next valid record. False if
     /// the segment has none.
     /// </summary>
@@ -92,8 +81,7 @@ internal sealed class SegmentReader
             }
             catch (StorageException failed) when (failed.Failure == StorageFailure.Io)
             {
-                if (!TryStopReadingAhead())
-                    offset = FileWindow.NextPage(offset);
+                offset = FileWindow.NextPage(offset);
             }
         }
 

@@ -63,13 +63,19 @@ public sealed class DigestCheck(
     {
         var asked = ComparableVoters()
             .ToDictionary(static voter => voter, voter => comparison.DigestOfAsync(voter, stopping));
+        var verdicts = new Dictionary<MemberId, DigestVerdict>();
         foreach (var (voter, answer) in asked)
         {
             var theirs = await answer.ConfigureAwait(false);
-            if (DigestVerdict.Of(node.Applied.Digest, theirs) is not { } verdict)
-                continue;
+            if (DigestVerdict.Of(node.Applied.Digest, theirs) is { } verdict)
+                verdicts[voter] = verdict;
+        }
+
+        // Differences come first, because a new one ends the agreements that were recorded before it.
+        foreach (var (voter, verdict) in verdicts.OrderByDescending(static compared => compared.Value.Differs))
+        {
             agreements.Record(voter, verdict, node.Status.RemovedMembers);
-            LogChange(voter, agreements.Verdicts[voter]);
+            LogChange(voter, differs: agreements.With(voter) == Agreement.Differs, verdict.Index);
         }
     }
 
@@ -78,18 +84,18 @@ public sealed class DigestCheck(
             .Status.Members.Where(member => !member.IsLearner && comparison.HasDigest(member.Id))
             .Select(static member => member.Id);
 
-    private void LogChange(MemberId voter, DigestVerdict verdict)
+    private void LogChange(MemberId voter, bool differs, LogIndex at)
     {
         var peer = ("remote-peer-id", voter.ToString());
-        var index = ("index", verdict.Index.Value);
-        if (verdict.Differs && _logged.Add(voter))
+        var index = ("index", at.Value);
+        if (differs && _logged.Add(voter))
             logger.Fail(
                 "this member and a peer have different data; `kvctl doctor` says which one to replace",
                 peer,
                 index
             );
         // A restart of the digest may end the difference although the data still differs.
-        if (!verdict.Differs && _logged.Remove(voter))
+        if (!differs && _logged.Remove(voter))
             logger.Warn(
                 "the digests of this member and a peer match again; "
                     + "unless one of the two was replaced, confirm with `kvctl doctor --hash` that their data does",

@@ -58,8 +58,9 @@ internal static class ErrorString
     }
 
     /// <summary>
-    /// Only the page cache's copy of a table may be bad, which the scrub's direct reads never see. So the next read must
-    /// go to the disk. A failed check names its table as " in PATH" (table/format.cc, block_based/reader_common.cc).
+    /// Only the page cache's copy of a table may be bad, which the scrub's direct reads never see. So the next read
+    /// must go to the disk. A failed check names its table as " in PATH" (table/format.cc,
+    /// block_based/reader_common.cc).
     /// </summary>
     private static void EvictNamedTable(string text)
     {
@@ -107,6 +108,9 @@ internal static class ErrorString
         // succeeds when it is repeated (CreateDirIfMissing in env/fs_posix.cc, Recover in db/db_impl/db_impl_open.cc).
         if (Has(text, "exists but is not a directory") || Has(text, "Direct I/O is not supported"))
             return StorageFailure.Unexplained;
+        // RocksDB calls it corruption if it cannot open a table, whatever the cause (db/version_set.cc).
+        if (Has(text, "Input/output error") || Has(text, "Stale file handle"))
+            return StorageFailure.Io;
         if (text.StartsWith("Corruption:", StringComparison.Ordinal))
             return StorageFailure.Corrupt;
         if (text.StartsWith("NotFound:", StringComparison.Ordinal) || Has(text, "No such file or directory"))
