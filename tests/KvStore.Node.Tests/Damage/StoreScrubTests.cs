@@ -94,7 +94,7 @@ public sealed class StoreScrubTests
         };
         scene.Cluster.Until(() => scene.Patient.KnownDamage.IsConfirmed, "confirmed damage");
 
-        scene.Cluster.Run(4 * slowRead);
+        scene.Cluster.Run(2 * slowRead);
 
         reads.Should().Be(2);
     }

@@ -29,6 +29,12 @@ public sealed class NodeRun
     private static readonly TimeSpan _safetyPhase = TimeSpan.FromSeconds(40);
     private static readonly TimeSpan _livenessLimit = TimeSpan.FromSeconds(120);
 
+    /// <summary>
+    /// A donor may first need a minute to find its own store sound, and to catch up. The pause between the rounds of a
+    /// repair has then grown to two minutes.
+    /// </summary>
+    private static readonly TimeSpan _repairLimit = TimeSpan.FromMinutes(5);
+
     private readonly SortedDictionary<MemberId, NodeMember> _members = [];
     private readonly List<NodeMember> _active = [];
     private readonly List<WatchClient> _watchers = [];
@@ -326,7 +332,8 @@ public sealed class NodeRun
         }
 
         Damage?.Heal();
-        Must(() => Damage?.AreAllSound() ?? true, "DAMAGE-3: a member keeps its damaged store");
+        if (Damage is not null && World.Failure is null && !World.RunUntil(Damage.AreAllSound, _repairLimit))
+            World.Fail($"DAMAGE-3: a member keeps its damaged store: {Where()}");
         Must(() => _active.TrueForAll(m => m.IsUp), "not every member starts again");
         var before = History.Answered;
         Must(() => History.Answered > before + 20, "the healed cluster does not answer");

@@ -17,8 +17,8 @@ public static class RepairRules
 
     private const string DataMayBeWrong = "its data may be wrong";
 
-    /// <summary>A slow sector may keep the Background lane for at most about a sixth of its time.</summary>
-    private const int PausePerFailedRead = 5;
+    /// <summary>A slow sector may keep the Background lane for at most about a third of its time.</summary>
+    private const int PausePerFailedRead = 2;
 
     /// <summary>A member that fails sooner than this after its start has not recovered.</summary>
     private static readonly TimeSpan _soundRun = TimeSpan.FromMinutes(1);
