@@ -330,7 +330,7 @@ public sealed class ArchiveRestoreTests(ArchivingMember member) : IClassFixture<
         var page = new Ctl.ClusterSample(
             1,
             default,
-            [new(new Protocol.Etcd.Member(), "", status, Error: null, IsDenied: false)],
+            [new(new Protocol.Etcd.Member(), new Ctl.MemberVerdict([])) { Status = status }],
             [],
             Error: null
         ).State();

@@ -1,5 +1,3 @@
-using Microsoft.Extensions.Time.Testing;
-
 namespace KvStore.Server.Tests;
 
 public sealed class StartupProbeGraceTests
