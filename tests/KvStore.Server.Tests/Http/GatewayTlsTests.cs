@@ -8,6 +8,7 @@ using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
+using KvStore.Protocol.Lock;
 using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
@@ -136,9 +137,6 @@ public sealed class GatewayTlsTests : IAsyncLifetime
         foreach (var sign in signs)
             (await PutAsync("root", "shop/a", sign)).Should().Be(NoUser, sign.Name);
         (await PutAsync("root", "shop/a", ("Origin", Page), ("Grpc-Metadata-Origin", ""))).Should().Be(NoUser);
-        (await PutBySocketAsync("root", "shop/a", Page)).Should().Be(NoUser);
-        // Over HTTP/2, a script can also send the bytes of a gRPC call.
-        (await PutByGrpcAsync(Member, "root", new Metadata { { "origin", Page } })).Should().Be(NoUser);
         using var http = Client(_cluster, "root");
         http.DefaultRequestHeaders.Add("Origin", Page);
         var locked = await PostAsync(http, Member, "/v3/lock/lock", $$"""{"name":"{{Base64("lock")}}"}""");
@@ -146,6 +144,31 @@ public sealed class GatewayTlsTests : IAsyncLifetime
 
         (await AuditedCallersAsync()).Should().NotBeEmpty().And.AllBe(" by root");
         Member.Process.Errors.Should().Contain("CertificateFromWebPage");
+    }
+
+    [Fact]
+    public async Task WebSocket_OfAPage_IsNoUser() =>
+        (await PutBySocketAsync("root", "shop/a", Page)).Should().Be(NoUser);
+
+    /// <summary>Over HTTP/2, a page's script can send the bytes of a gRPC call.</summary>
+    [Fact]
+    public async Task GrpcCall_OfAPage_IsNoUser() =>
+        (await PutByGrpcAsync(Member, "root", new Metadata { { "sec-fetch-site", "cross-site" } })).Should().Be(NoUser);
+
+    [Fact]
+    public async Task GrpcCall_OfAProgramWithOriginAndReferer_KeepsItsLogin()
+    {
+        var headers = new Metadata { { "origin", "billing" }, { "referer", Page } };
+
+        (await PutByGrpcAsync(Member, "shop", headers)).Should().Be("OK");
+
+        // The lock service calls the key service in memory.
+        var options = new GrpcChannelOptions { Tls = _cluster.ClientTls(name: "shop") };
+        using var channel = new GrpcChannel($"https://{Member.Endpoint}", options);
+        var request = new LockRequest { Name = ByteString.CopyFromUtf8("shop/lock") };
+        var call = new CallOptions { Headers = headers };
+        var locked = await channel.UnaryAsync(GrpcPaths.Lock, request, LockResponse.Parser, call);
+        locked.Key.ToStringUtf8().Should().StartWith("shop/lock/");
     }
 
     [Fact]

@@ -147,7 +147,7 @@ internal sealed class CallerIdentity(
     {
         if (OwnCertificateOf(call) is not { } certificate)
             return Caller.None;
-        if (WebPages.HaveSent(call.Origin.Request))
+        if (WebPages.HaveSent(call))
         {
             LogRefusal(NameOf(certificate), AuthRefusalReason.CertificateFromWebPage);
             return Caller.None;
@@ -160,9 +160,7 @@ internal sealed class CallerIdentity(
     }
 
     private string? CertifiedUser(GrpcCall call) =>
-        OwnCertificateOf(call) is { } certificate && !WebPages.HaveSent(call.Origin.Request)
-            ? NameOf(certificate)
-            : null;
+        OwnCertificateOf(call) is { } certificate && !WebPages.HaveSent(call) ? NameOf(certificate) : null;
 
     /// <summary>
     /// The connection's certificate. Null if certificates name no users, or if it is that of a proxy.

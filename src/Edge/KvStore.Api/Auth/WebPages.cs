@@ -1,3 +1,4 @@
+using KvStore.Grpc.Server;
 using Microsoft.AspNetCore.Http;
 
 namespace KvStore.Api;
@@ -8,17 +9,29 @@ namespace KvStore.Api;
 /// </summary>
 internal static class WebPages
 {
+    private const string FetchSite = "Sec-Fetch-Site";
+
+    /// <summary>
+    /// True if a page has caused the call. Programs may send Origin or Referer as gRPC metadata, and etcd logs them in.
+    /// So over gRPC, only Sec-Fetch-Site counts. Forms and WebSockets cannot make gRPC calls.
+    /// </summary>
+    public static bool HaveSent(GrpcCall call)
+    {
+        while (call.Outer is { } outer)
+            call = outer;
+        var headers = call.Origin.Request.Headers;
+        var isThroughGateway = call.Origin != call.Http;
+        return isThroughGateway ? AreOfBrowser(headers) : headers.ContainsKey(FetchSite);
+    }
+
     /// <summary>
     /// True if the request has a browser's header. A page cannot remove Origin or Sec-Fetch-Site, and browsers send
     /// Origin with every POST and WebSocket. Before 2020, some sent a form without both, but a form cannot change the
     /// User-Agent. Sec-Fetch-Mode and "Mozilla" prove nothing: Node.js and PowerShell send them, too.
     /// </summary>
-    public static bool HaveSent(HttpRequest request)
-    {
-        var headers = request.Headers;
-        return headers.Origin.Count > 0
-            || headers.Referer.Count > 0
-            || headers.ContainsKey("Sec-Fetch-Site")
-            || headers.UserAgent.ToString().Contains("Gecko", StringComparison.Ordinal);
-    }
+    private static bool AreOfBrowser(IHeaderDictionary headers) =>
+        headers.Origin.Count > 0
+        || headers.Referer.Count > 0
+        || headers.ContainsKey(FetchSite)
+        || headers.UserAgent.ToString().Contains("Gecko", StringComparison.Ordinal);
 }
