@@ -55,6 +55,28 @@ tests:
           - {labels: '{alertname="QuorumAtRisk", job="kvstore-all-gone"}', value: 1}
           - {labels: '{alertname="MemberMissing", job="kvstore-added"}', value: 1}
 
+  - name: members whose job is named like a proxy get their alerts, and a proxy that is down gets its own
+    interval: 5m
+    input_series:
+      - {series: 'up{job="kvstore/proxy/down", instance="a"}', values: 1 0x3}
+      - {series: 'kvstore_waiting_for_store{job="kvstore/proxy/down", instance="a"}', values: 0 stale}
+      - {series: 'up{job="kvstore/proxy/waits", instance="a"}', values: 1x4}
+      - {series: 'kvstore_waiting_for_store{job="kvstore/proxy/waits", instance="a"}', values: 1x4}
+      - {series: 'kvstore_waiting_for_store{job="kvstore/proxy/alone", instance="a"}', values: 0x4}
+      - {series: 'etcd_server_has_leader{job="kvstore/proxy/alone", instance="a"}', values: 0x4}
+      - {series: 'up{job="kvstore-proxy", instance="a"}', values: 1 0x3}
+      - {series: 'up{job="kvstore-proxy-gone", instance="a"}', values: 1 stale}
+      - {series: 'up{job="kube-proxy", instance="a"}', values: 1 0x3}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="MemberDown", job="kvstore/proxy/down"}', value: 1}
+          - {labels: '{alertname="QuorumAtRisk", job="kvstore/proxy/down"}', value: 1}
+          - {labels: '{alertname="QuorumAtRisk", job="kvstore/proxy/waits"}', value: 1}
+          - {labels: '{alertname="NoLeader", job="kvstore/proxy/alone"}', value: 1}
+          - {labels: '{alertname="ProxyDown", job="kvstore-proxy"}', value: 1}
+
   - name: metrics that other programs have too fire only for members
     interval: 1m
     input_series:

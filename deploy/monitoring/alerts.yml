@@ -1,20 +1,26 @@
 # docs/troubleshoot/index.md says what to do, under the alert's name (runbook_url). The link leads to the page that the package installs,
 # or to the URL in the external label kvstore_runbook (prometheus.yml).
 # Scrape the members of each cluster in a job of their own, whose name contains "kvstore" or "etcd".
-# The rules skip jobs whose name contains "proxy", because a gRPC proxy shows the metrics of whichever member answers.
 groups:
   - name: kvstore
     rules:
+      # A gRPC proxy shows the metrics of whichever member answers, so the alerts about members skip it.
+      # A job with "proxy" in its name is one of proxies, unless it has shown the metric that only members have.
+      # Both facts outlast job:targets:max1d, so that they also hold for targets that are down or gone.
+      - record: job:named_proxy
+        expr: group by (job) ({__name__=~"up|(etcd|grpc_server|kvstore|process)_.+", job=~".*proxy.*"})
+      - record: job:is_proxy
+        expr: last_over_time(job:named_proxy[2d]) unless on (job) last_over_time(kvstore_waiting_for_store{job=~".*proxy.*"}[2d])
       # Service discovery can drop the target of a member. It then has no series "up" at all.
       - record: job:targets:max1d
-        expr: max_over_time(count by (job) (up{job=~".*(kvstore|etcd).*", job!~".*proxy.*"})[1d:1m])
+        expr: max_over_time(count by (job) (up{job=~".*(kvstore|etcd).*"})[1d:1m])
       - record: job:members:count
-        expr: max by (job) (sum by (job, instance) (etcd_network_known_peers{job=~".*(kvstore|etcd).*", job!~".*proxy.*"})) or job:targets:max1d
+        expr: max by (job) (sum by (job, instance) (etcd_network_known_peers{job=~".*(kvstore|etcd).*"})) or job:targets:max1d
       # Without members that are new, and not yet targets.
       - record: job:scraped_members:count
         expr: job:members:count < job:targets:max1d or job:targets:max1d
       - alert: MemberDown
-        expr: up{job=~".*(kvstore|etcd).*", job!~".*proxy.*"} == 0
+        expr: up{job=~".*(kvstore|etcd).*"} == 0 unless on (job) job:is_proxy
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -23,14 +29,15 @@ groups:
       - alert: MemberRestarts
         # A member on a full disk cannot count its ends, so starts count too. An upgrade or a new setting takes fewer.
         expr: >-
-          changes(process_start_time_seconds{job=~".*(kvstore|etcd).*", job!~".*proxy.*"}[30m]) >= 4
-          or kvstore_unexpected_ends_total{job!~".*proxy.*"} - min_over_time(kvstore_unexpected_ends_total[1h]) >= 2
+          (changes(process_start_time_seconds{job=~".*(kvstore|etcd).*"}[30m]) >= 4
+          or kvstore_unexpected_ends_total - min_over_time(kvstore_unexpected_ends_total[1h]) >= 2)
+          unless on (job) job:is_proxy
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} keeps restarting."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#memberrestarts'
       - alert: MemberMissing
-        expr: job:members:count - (count by (job) (up{job=~".*(kvstore|etcd).*", job!~".*proxy.*"}) or 0 * job:members:count) > 0
+        expr: job:members:count - (count by (job) (up{job=~".*(kvstore|etcd).*"}) or 0 * job:members:count) > 0 unless on (job) job:is_proxy
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -39,49 +46,50 @@ groups:
       - alert: QuorumAtRisk
         # Only while a member is down: clusters of one or two never survive a failure. A member that waits for a store does not vote.
         expr: >-
-          (sum by (job) (up{job=~".*(kvstore|etcd).*", job!~".*proxy.*"} unless on (job, instance) kvstore_waiting_for_store == 1) or 0 * job:scraped_members:count)
+          (sum by (job) (up{job=~".*(kvstore|etcd).*"} unless on (job, instance) kvstore_waiting_for_store == 1) or 0 * job:scraped_members:count)
           < (job:scraped_members:count + 3) / 2 < job:scraped_members:count
+          unless on (job) job:is_proxy
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }}: one more failure stops writes, or writes have already stopped."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#quorumatrisk'
       - alert: NoLeader
-        expr: etcd_server_has_leader{job!~".*proxy.*"} == 0
+        expr: etcd_server_has_leader == 0 unless on (job) job:is_proxy
         for: 30s
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has no leader."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#noleader'
       - alert: MemberStalled
-        expr: kvstore_stalled_seconds{job!~".*proxy.*"} > 5
+        expr: kvstore_stalled_seconds > 5 unless on (job) job:is_proxy
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}: the part {{ $labels.part }} has made no progress for {{ $value | humanizeDuration }}."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#memberstalled'
       - alert: MemberCannotCatchUp
         # The leader and the member report the same.
-        expr: max by (job, member, reason) (kvstore_catch_up_blocked{job!~".*proxy.*"}) > 0
+        expr: max by (job, member, reason) (kvstore_catch_up_blocked) > 0 unless on (job) job:is_proxy
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }}: member {{ $labels.member }} cannot catch up ({{ $labels.reason }})."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#membercannotcatchup'
       - alert: LeaderChangesOften
-        expr: increase(etcd_server_leader_changes_seen_total{job!~".*proxy.*"}[15m]) >= 4
+        expr: increase(etcd_server_leader_changes_seen_total[15m]) >= 4 unless on (job) job:is_proxy
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: the leader changed {{ $value }} times in 15 minutes; the network or a disk is too slow for the election timeout."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#leaderchangesoften'
       - alert: ProposalsFail
-        expr: rate(etcd_server_proposals_failed_total{job!~".*proxy.*"}[15m]) > 5
+        expr: rate(etcd_server_proposals_failed_total[15m]) > 5 unless on (job) job:is_proxy
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: {{ $value }} proposals fail every second."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#proposalsfail'
       - alert: LogSyncSlow
-        expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job!~".*proxy.*"}[5m])) > 0.5
+        expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m])) > 0.5 unless on (job) job:is_proxy
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -90,17 +98,18 @@ groups:
       - alert: StoreWriteSlow
         # The store writes to memory. A slow disk shows in its flushes, and then in a few writes that wait long, far fewer than 1 %.
         expr: >-
-          histogram_quantile(0.99, rate(etcd_disk_backend_commit_duration_seconds_bucket{job!~".*proxy.*"}[5m])) > 0.25
-          or rate(etcd_disk_backend_commit_duration_seconds_sum{job!~".*proxy.*"}[5m]) > 0.5
+          (histogram_quantile(0.99, rate(etcd_disk_backend_commit_duration_seconds_bucket[5m])) > 0.25
+          or rate(etcd_disk_backend_commit_duration_seconds_sum[5m]) > 0.5
           and histogram_quantile(1, rate(etcd_disk_backend_commit_duration_seconds_bucket[5m])) > 1
-          or histogram_quantile(0.5, rate(etcd_snap_db_fsync_duration_seconds_bucket{job!~".*proxy.*"}[1h])) > 5
+          or histogram_quantile(0.5, rate(etcd_snap_db_fsync_duration_seconds_bucket[1h])) > 5)
+          unless on (job) job:is_proxy
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: writes or flushes of the store are slow."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#storewriteslow'
       - alert: PeersSlow
-        expr: histogram_quantile(0.99, rate(etcd_network_peer_round_trip_time_seconds_bucket{job!~".*proxy.*"}[5m])) > 0.15
+        expr: histogram_quantile(0.99, rate(etcd_network_peer_round_trip_time_seconds_bucket[5m])) > 0.15 unless on (job) job:is_proxy
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -108,8 +117,9 @@ groups:
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#peersslow'
       - alert: RequestsFail
         expr: >-
-          100 * sum by (job, instance, grpc_service, grpc_method) (rate(grpc_server_handled_total{job=~".*(kvstore|etcd).*", job!~".*proxy.*", grpc_code=~"Unknown|FailedPrecondition|ResourceExhausted|Internal|Unavailable|DataLoss|DeadlineExceeded"}[5m]))
+          100 * sum by (job, instance, grpc_service, grpc_method) (rate(grpc_server_handled_total{job=~".*(kvstore|etcd).*", grpc_code=~"Unknown|FailedPrecondition|ResourceExhausted|Internal|Unavailable|DataLoss|DeadlineExceeded"}[5m]))
           / sum by (job, instance, grpc_service, grpc_method) (rate(grpc_server_handled_total[5m])) > 5
+          unless on (job) job:is_proxy
         for: 10m
         labels: {severity: critical}
         annotations:
@@ -117,7 +127,7 @@ groups:
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#requestsfail'
       - alert: CallsWaitLong
         # Calls wait briefly on every busy member. The median ignores bursts and single stalls.
-        expr: quantile_over_time(0.5, kvstore_queue_longest_wait_seconds{job!~".*proxy.*"}[5m]) > 1
+        expr: quantile_over_time(0.5, kvstore_queue_longest_wait_seconds[5m]) > 1 unless on (job) job:is_proxy
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -125,7 +135,7 @@ groups:
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#callswaitlong'
       - alert: CallsRefused
         # One burst of refusals stays in the rate for only five minutes, so it does not fire.
-        expr: rate(kvstore_overload_refusals_total{job!~".*proxy.*"}[5m]) > 1
+        expr: rate(kvstore_overload_refusals_total[5m]) > 1 unless on (job) job:is_proxy
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -134,23 +144,24 @@ groups:
       - alert: DiskLow
         # A large disk may be full to that part and still have room for weeks. A merge takes space for minutes, so the trend is that of two hours.
         expr: >-
-          kvstore_disk_free_bytes{job!~".*proxy.*"} < 0.15 * kvstore_disk_size_bytes < 10e9
-          or kvstore_disk_free_bytes{job!~".*proxy.*"} < 0.5 * kvstore_disk_size_bytes and predict_linear(kvstore_disk_free_bytes[2h], 4 * 3600) < 0
-          or label_replace(kvstore_disk_free_inodes{job!~".*proxy.*"} < 0.15 * kvstore_disk_inodes < 10000, "resource", "inodes", "", "")
+          (kvstore_disk_free_bytes < 0.15 * kvstore_disk_size_bytes < 10e9
+          or kvstore_disk_free_bytes < 0.5 * kvstore_disk_size_bytes and predict_linear(kvstore_disk_free_bytes[2h], 4 * 3600) < 0
+          or label_replace(kvstore_disk_free_inodes < 0.15 * kvstore_disk_inodes < 10000, "resource", "inodes", "", ""))
+          unless on (job) job:is_proxy
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: the disk of {{ $labels.directory }} is filling up, and has {{ if ne $labels.resource `inodes` }}{{ humanize $value }}B free{{ else }}{{ $value }} free inodes{{ end }}."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#disklow'
       - alert: SpaceLow
-        expr: 100 * etcd_mvcc_db_total_size_in_bytes{job!~".*proxy.*"} / etcd_server_quota_backend_bytes > 85
+        expr: 100 * etcd_mvcc_db_total_size_in_bytes / etcd_server_quota_backend_bytes > 85 unless on (job) job:is_proxy
         for: 10m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value }} % of its quota; at 100 % it refuses writes."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#spacelow'
       - alert: KeyMemoryLow
-        expr: 100 * kvstore_memory_keys_ratio{job!~".*proxy.*"} > 85
+        expr: 100 * kvstore_memory_keys_ratio > 85 unless on (job) job:is_proxy
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -159,8 +170,9 @@ groups:
       - alert: FileDescriptorsLow
         # A member keeps descriptors for its files, so with a low limit it closes new connections long before 80 % are open.
         expr: >-
-          100 * kvstore_client_connections{job!~".*proxy.*"} / kvstore_client_connections_max > 80
-          or 100 * process_open_fds{job=~".*(kvstore|etcd).*", job!~".*proxy.*"} / process_max_fds > 80
+          (100 * kvstore_client_connections / kvstore_client_connections_max > 80
+          or 100 * process_open_fds{job=~".*(kvstore|etcd).*"} / process_max_fds > 80)
+          unless on (job) job:is_proxy
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -168,7 +180,7 @@ groups:
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#filedescriptorslow'
       - alert: StoreDamaged
         # A member with a sound peer repairs a store of several gigabytes within this time. One that gets no store restarts, and may miss a scrape.
-        expr: last_over_time(kvstore_store_damaged{job!~".*proxy.*"}[2m]) > 0
+        expr: last_over_time(kvstore_store_damaged[2m]) > 0 unless on (job) job:is_proxy
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -176,21 +188,21 @@ groups:
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#storedamaged'
       - alert: DiskDamagesStores
         # At this number, the member makes no further repair.
-        expr: kvstore_store_recent_repairs{job!~".*proxy.*"} >= 3
+        expr: kvstore_store_recent_repairs >= 3 unless on (job) job:is_proxy
         labels: {severity: critical}
         annotations:
           summary: "The disk of {{ $labels.instance }} has damaged {{ $value }} stores within a week."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#diskdamagesstores'
       - alert: MembersDiffer
         # Both members of a pair report their difference.
-        expr: max by (job) (kvstore_peer_data_differs{job!~".*proxy.*"}) > 0
+        expr: max by (job) (kvstore_peer_data_differs) > 0 unless on (job) job:is_proxy
         labels: {severity: critical}
         annotations:
           summary: "Members of {{ $labels.job }} have different data."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#membersdiffer'
       - alert: AlarmRaised
         # Every member reports every alarm.
-        expr: max by (job, alarm_type, server_id) (etcd_debugging_server_alarms{job!~".*proxy.*"}) > 0
+        expr: max by (job, alarm_type, server_id) (etcd_debugging_server_alarms) > 0 unless on (job) job:is_proxy
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }} refuses writes: the alarm {{ $labels.alarm_type }} is raised for member {{ $labels.server_id }}."
@@ -198,29 +210,30 @@ groups:
       - alert: SpaceRunsOut
         # Four hours even out the rise and fall between compactions. A size that no longer grows is left to SpaceLow. A negative quota means no limit.
         expr: >-
-          predict_linear(etcd_mvcc_db_total_size_in_bytes{job!~".*proxy.*"}[4h], 4 * 3600) > (etcd_server_quota_backend_bytes > 0)
+          predict_linear(etcd_mvcc_db_total_size_in_bytes[4h], 4 * 3600) > (etcd_server_quota_backend_bytes > 0)
           and delta(etcd_mvcc_db_total_size_in_bytes[1h]) > 0
+          unless on (job) job:is_proxy
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} fills its quota within four hours if it keeps growing at this rate."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#spacerunsout'
       - alert: CertificateExpires
-        expr: kvstore_certificate_expiration_timestamp_seconds{job!~".*proxy.*"} - time() < 30 * 86400
+        expr: kvstore_certificate_expiration_timestamp_seconds - time() < 30 * 86400 unless on (job) job:is_proxy
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: a certificate in {{ $labels.file }} {{ if lt $value 0.0 }}has expired{{ else }}expires in {{ humanizeDuration $value }}{{ end }}."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#certificateexpires'
       - alert: AuditTrailBehind
         # Lines can be dropped between two scrapes that both find the trail in time.
-        expr: kvstore_audit_behind{job!~".*proxy.*"} == 1 or increase(kvstore_audit_lines_dropped_total{job!~".*proxy.*"}[15m]) > 0
+        expr: (kvstore_audit_behind == 1 or increase(kvstore_audit_lines_dropped_total[15m]) > 0) unless on (job) job:is_proxy
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}: the audit trail is behind or has dropped lines."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#audittrailbehind'
       - alert: ArchiveBehind
-        expr: kvstore_archive_lag_seconds{job!~".*proxy.*"} > 30
+        expr: kvstore_archive_lag_seconds > 30 unless on (job) job:is_proxy
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -228,11 +241,18 @@ groups:
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#archivebehind'
       - alert: ArchiveHasGap
         # A restart is a common cause, and then the first sample of the counter already has the gap.
-        expr: increase(kvstore_archive_gaps_total{job!~".*proxy.*"}[1h]) > 0 or (kvstore_archive_gaps_total{job!~".*proxy.*"} > 0 and time() - process_start_time_seconds < 3600)
+        expr: (increase(kvstore_archive_gaps_total[1h]) > 0 or (kvstore_archive_gaps_total > 0 and time() - process_start_time_seconds < 3600)) unless on (job) job:is_proxy
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: the archive has a gap, whose moments cannot be restored."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#archivehasgap'
+      - alert: ProxyDown
+        expr: up{job=~".*(kvstore|etcd).*"} == 0 and on (job) job:is_proxy
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The proxy {{ $labels.instance }} does not answer, or reaches no member."
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#proxydown'
       - alert: BackupsStopped
         # Needs kube-state-metrics. The last run of the chart's CronJob has not succeeded, or the next one is overdue, or it is suspended.
         # A CronJob is known by its name, or by the job that the chart's ServiceMonitor gives to its cluster.

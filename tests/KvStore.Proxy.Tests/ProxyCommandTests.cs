@@ -149,6 +149,8 @@ public sealed class ProxyCommandTests(Members members)
                     await PageAsync(address, path) == (HttpStatusCode.OK, """{"health":"true","reason":""}""")
                 );
             (await MetricAsync(address, "/metrics", "etcd_server_has_leader")).Should().Be(1);
+            // The alert rules take a target with this metric for a member.
+            (await PageAsync(address, "/metrics")).Body.Should().NotContain("kvstore_waiting_for_store");
             (await MetricAsync(address, "/proxy/metrics", "etcd_grpc_proxy_cache_keys_total")).Should().Be(0);
             (await PageAsync(address, "/other")).Status.Should().Be(HttpStatusCode.NotFound);
         }

@@ -36,7 +36,9 @@ internal static partial class AlertsPage
         }
 
         page.Heading("## Recorded series");
-        page.Line("The alerts about missing members use these series.");
+        page.Line(
+            "The alerts use these series to recognize gRPC proxies and missing members. A job with `proxy` in its name is one of proxies, unless it has shown `kvstore_waiting_for_store`, which a proxy leaves out."
+        );
         foreach (var rule in rules.Where(static rule => rule.Children.ContainsKey("record")))
         {
             page.Paragraph(Code(rule["record"].ToString()));

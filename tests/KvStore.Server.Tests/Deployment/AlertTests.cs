@@ -77,7 +77,10 @@ public sealed partial class AlertTests
         var tests = new JsonArray();
         foreach (var test in (YamlSequenceNode)file.Documents[0].RootNode["tests"])
         {
-            var series = ((YamlSequenceNode)test["input_series"]).Select(static input => new JsonObject
+            var shownByProxy = ((YamlSequenceNode)test["input_series"]).Where(static input =>
+                !input["series"].ToString().StartsWith("kvstore_waiting_for_store", StringComparison.Ordinal)
+            );
+            var series = shownByProxy.Select(static input => new JsonObject
             {
                 ["series"] = OfProxy(input["series"].ToString()),
                 ["values"] = input["values"].ToString(),
@@ -85,7 +88,7 @@ public sealed partial class AlertTests
             // BackupsStopped is about a CronJob, and has no job.
             var noAlert = new JsonObject
             {
-                ["expr"] = "count_over_time(ALERTS{job!=\"\"}[1d])",
+                ["expr"] = "count_over_time(ALERTS{job!=\"\", alertname!=\"ProxyDown\"}[1d])",
                 ["eval_time"] = LastMomentOf(test),
             };
             tests.Add(

@@ -258,19 +258,6 @@ public sealed class HelmChartTests
     }
 
     [Fact]
-    public async Task Alerts_OfAReleaseWithProxyInItsName_DoNotSkipItsMembers()
-    {
-        var objects = await RenderAsync("kvstore-proxy", "--set=monitoring.rules=true");
-
-        objects["PrometheusRule/kvstore-proxy"]
-            ["spec"]
-            .ToString()
-            .Should()
-            .Contain("NoLeader")
-            .And.NotContain(".*proxy.*");
-    }
-
-    [Fact]
     public async Task OwnCertificates_HaveTheNameOfThePeerPort_OnlyForMembers()
     {
         var objects = await RenderAsync("kvstore", "--set=tls.extraAddresses={10.0.0.9}");

@@ -27,12 +27,7 @@ metadata:
   {{- include "kvstore.namespace" $ }}
   labels: {{ toJson $labels }}
 spec:
-  {{- $rules := .Files.Get "files/alerts.yml" }}
-  {{- /* The rules skip jobs with "proxy" in their name. The job of these members must not be skipped. */}}
-  {{- if contains "proxy" (print .Release.Namespace "/" $name) }}
-  {{- $rules = replace `job!~".*proxy.*"` `job!=""` $rules }}
-  {{- end }}
-  {{- $rules | nindent 2 }}
+  {{- .Files.Get "files/alerts.yml" | nindent 2 }}
 {{- end }}
 {{- if .Values.monitoring.dashboard }}
 ---

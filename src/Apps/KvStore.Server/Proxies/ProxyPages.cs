@@ -30,13 +30,23 @@ internal sealed class ProxyPages(GrpcProxy proxy)
             ),
             "/proxy/metrics" => (StatusCodes.Status200OK, Metrics, OwnMetrics()),
             "/metrics" => await proxy.Monitoring.ReadMemberMetricsAsync(http.RequestAborted) is { } page
-                ? (StatusCodes.Status200OK, Metrics, page)
+                ? (StatusCodes.Status200OK, Metrics, WithoutMemberMark(page))
                 : (StatusCodes.Status500InternalServerError, Text, "no member can be reached\n"),
             _ => Health(await proxy.Monitoring.FindProblemAsync(http.RequestAborted)),
         };
         http.Response.StatusCode = status;
         http.Response.ContentType = type;
         await http.Response.WriteAsync(body, http.RequestAborted);
+    }
+
+    /// <summary>Leaves out the metric by which the alert rules tell a member from a proxy.</summary>
+    private static string WithoutMemberMark(string page)
+    {
+        var name = MetricTable.WaitingForStore.Name + " ";
+        string[] starts = [name, "# HELP " + name, "# TYPE " + name];
+        var lines = page.Split('\n')
+            .Where(line => !starts.Any(start => line.StartsWith(start, StringComparison.Ordinal)));
+        return string.Join('\n', lines);
     }
 
     private static (int Status, string Type, string Body) Health(string? problem) =>
