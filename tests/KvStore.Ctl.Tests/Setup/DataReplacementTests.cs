@@ -118,6 +118,28 @@ public sealed class DataReplacementTests : IDisposable
         }
     }
 
+    [Fact]
+    public async Task ReplaceAndRecover_KeepTheFoldersOfTheOperator()
+    {
+        await StartAsync();
+        await _member!.TerminateAsync();
+        await _machine.ShellAsync("cd disk/data; mkdir recovering; cp -a member recovering/");
+        var copy = _machine.Files(Data + "/recovering");
+
+        await _machine.RunAsync("member", "recover", "--dry-run", "--data-dir", Data);
+
+        Path.Exists(Data + "/recovering").Should().BeTrue();
+        _machine.Files(Data + "/recovering").Should().Equal(copy);
+
+        await _machine.ShellAsync("mkdir disk/data/restoring; mv saved.db disk/data/restoring/");
+        var backup = Data + "/restoring/saved.db";
+
+        var refusal = await _machine.RefusedAsync(Restore(1000, backup));
+
+        File.Exists(backup).Should().BeTrue();
+        refusal.Should().Contain("saved.db in it is not from a restore");
+    }
+
     [Theory]
     [InlineData(false)]
     [InlineData(true)]

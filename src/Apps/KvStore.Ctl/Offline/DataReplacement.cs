@@ -411,13 +411,16 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
 
     /// <summary>
     /// The record of fully restored data in restoring/ that is not yet swapped with member/, or null. Throws if
-    /// restoring/ may hold the old data instead.
+    /// restoring/ may hold the old data instead, or has a name that no restore creates.
     /// </summary>
     private RestoreRecord? FindStaged()
     {
-        var kept = _files
-            .List(_work)
-            .FirstOrDefault(static name => name.StartsWith(KeptPrefix, StringComparison.Ordinal));
+        var names = _files.List(_work);
+        if (names.FirstOrDefault(name => !IsOfRestore(name)) is { } foreign)
+            throw Outcome.Refusal(
+                $"{Act} needs the folder {_work} for itself, but {foreign} in it is not from a restore; move the folder away, and run this again"
+            );
+        var kept = names.FirstOrDefault(static name => name.StartsWith(KeptPrefix, StringComparison.Ordinal));
         if (kept is null || !Directory.Exists(Staged.MemberDirectory))
             return null;
         if (ReadRecord(Staged) is not { } staged || staged.Kept != kept)
@@ -430,6 +433,13 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
                 $"a restore with --wal-dir {Uri.UnescapeDataString(staged.Log)} was interrupted; run it again with that flag"
             );
     }
+
+    /// <summary>Whether a restore creates this name in restoring/.</summary>
+    private bool IsOfRestore(string name) =>
+        name is FileNames.ExchangeProbe or FileNames.OtherExchangeProbe
+        || name.StartsWith(KeptPrefix, StringComparison.Ordinal)
+        || $"{_work}/{name}" == Staged.MemberDirectory
+        || $"{_work}/{name}" == TakeoverFiles.MarkerOf(Staged);
 
     private void RemoveStaged()
     {

@@ -17,7 +17,8 @@ internal sealed class ScratchDirectory : IDisposable
 
     public NodeOptions Directories { get; }
 
-    public static string PathIn(NodeOptions member) => member.DataDirectory + "/recovering";
+    /// <summary>The suffix tells this folder from one that the operator has made.</summary>
+    public static string PathIn(NodeOptions member) => member.DataDirectory + "/recovering" + SmallFiles.Staged;
 
     public void Dispose() => new OsFileSystem().DeleteDirectory(Directories.DataDirectory);
 }

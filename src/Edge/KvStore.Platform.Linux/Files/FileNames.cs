@@ -8,6 +8,10 @@ namespace KvStore.Platform.Linux;
 /// </summary>
 public static class FileNames
 {
+    // The folders that CanExchangeIn creates for a moment.
+    public const string ExchangeProbe = ".one";
+    public const string OtherExchangeProbe = ".other";
+
     /// <summary>
     /// Creates a hard link; false if the name exists. File.Move would check first and then rename, which can replace
     /// another writer's file.
@@ -40,8 +44,8 @@ public static class FileNames
     /// </summary>
     public static bool CanExchangeIn(string directory)
     {
-        var one = Directory.CreateDirectory(directory + "/.one");
-        var other = Directory.CreateDirectory(directory + "/.other");
+        var one = Directory.CreateDirectory($"{directory}/{ExchangeProbe}");
+        var other = Directory.CreateDirectory($"{directory}/{OtherExchangeProbe}");
         try
         {
             Exchange(one.FullName, other.FullName);
