@@ -1,5 +1,4 @@
 using KvStore.Archive.Stores;
-using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
 
@@ -72,8 +71,7 @@ internal static class SettingsChecks
     {
         if (ArchiveUrl.TryParse(cluster.ExpectedArchive ?? "") is not { } expected)
             return null;
-        var statuses = cluster.Readings.Select(static reading => reading.Status).OfType<StatusResponse>();
-        var (match, written) = RunningArchive.Of(statuses).Compare(expected);
+        var (match, written) = RunningArchive.Of(cluster.Statuses).Compare(expected);
         if (match == PlaceMatch.Same || written is null)
             return null;
         var ifSame =
