@@ -23,4 +23,17 @@ public sealed class PeerRefusalLogTests
         log.OnRefused(null, new MemberId(1), wrongMember);
         lines.Lines.ElementAt(3)["rejected"].Should().Be(101L);
     }
+
+    [Fact]
+    public void Refusal_OfADirectory_AdvisesAStartBeforeARecovery()
+    {
+        var lines = new RecordingLogger();
+        var member = new MemberId(1);
+        var refusal = PeerAnswer.Refuse(PeerRefusal.WrongDirectory, RefusalTexts.DirectoryIsOld(member));
+
+        new PeerRefusalLog(lines, new FakeTimeProvider()).OnRefused(null, member, refusal);
+
+        var logged = (string?)lines.Lines.Single()["error"];
+        logged.Should().Match("*older copy*keep the old one*first start those that are down*member recover*");
+    }
 }

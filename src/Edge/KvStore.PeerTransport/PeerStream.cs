@@ -419,7 +419,7 @@ internal sealed class PeerStream
         var reason =
             answer.Refusal == PeerRefusal.RemovedOrLeftBehind
                 ? "that member has removed this one, or was recovered or forced into a new cluster without it"
-                : answer.Status.Message;
+                : RefusalTexts.ForLog(answer.Status.Message);
         Logger.Warn("a member rejected our connection", ("member", PeerId), ("error", reason));
         if (answer.Refusal == PeerRefusal.OtherCluster)
             Logger.Warn(

@@ -38,6 +38,7 @@ public sealed class DivergedLogTests
         (sound.Meet(copy), copy.Meet(sound)).Should().Be((Diverged, Diverged));
 
         sound.Known.Fence!.Reason.Should().ContainAll("older copies", "Keep its data", "replace", "member recover");
+        sound.Known.Fence.Reason.Should().Match("*first start those that are down*member recover*");
         copy.Known.Fence.Should().BeNull();
     }
 

@@ -61,8 +61,8 @@ internal static class FenceReasons
     public static string LogDiffers(MemberId self, string why) =>
         $"the log of member {self} does not match the cluster's ({why}). Keep its data directory, which may have writes "
         + "that no other member has. Check that each member has its disk mounted. "
-        + "If the other members serve, replace that member. If they have no majority, stop all, "
-        + "and run \"kvctl member recover\" for the member whose data you want (--dry-run shows what each has)";
+        + "If the other members serve, replace that member. If they have no majority, first start those that are down. "
+        + "Only if that fails, stop all, and run \"kvctl member recover\" for the member whose data you want (--dry-run shows what each has)";
 
     public static string Swapped(Member owner, MemberId described, string name) =>
         $"the data directory belongs to member {owner.Id} ({owner.Name}), but the flags describe member {described} ({name}); "
