@@ -18,6 +18,7 @@ public sealed class RepairRulesTests
         IsDamaged = false,
         IsSuspected = false,
         IsVoter = true,
+        HasAskerAgreed = false,
         OtherVoters = [],
     };
 
@@ -93,7 +94,7 @@ public sealed class RepairRulesTests
 
     /// <summary>
     /// Each letter is another voter, which agrees (a), differs (d) or is not compared (u). A capital letter has asked
-    /// for a store.
+    /// for a store, and the first one asks now.
     /// </summary>
     [Theory]
     [InlineData("Aa", true, null)]
@@ -107,7 +108,9 @@ public sealed class RepairRulesTests
     [InlineData("DD", true, MayBeWrong)]
     [InlineData("DU", true, MayBeWrong)]
     [InlineData("Uauu", true, NotCompared)]
-    [InlineData("Aauu", true, null)]
+    [InlineData("Uaau", true, null)]
+    [InlineData("Auu", true, null)]
+    [InlineData("Aduu", true, MayBeWrong)]
     [InlineData("Addd", true, MayBeWrong)]
     [InlineData("U", false, null)]
     [InlineData("Aau", false, null)]
@@ -116,7 +119,17 @@ public sealed class RepairRulesTests
     {
         var others = voters.Select(static letter => (AgreementOf(char.ToLowerInvariant(letter)), char.IsUpper(letter)));
 
-        RepairRules.RefusalToGive(_sound with { IsVoter = isVoter, OtherVoters = [.. others] }).Should().Be(refusal);
+        RepairRules
+            .RefusalToGive(
+                _sound with
+                {
+                    IsVoter = isVoter,
+                    HasAskerAgreed = voters[0] == 'A',
+                    OtherVoters = [.. others],
+                }
+            )
+            .Should()
+            .Be(refusal);
     }
 
     /// <summary>The donor's digest is 1. Each digit is the digest of another voter, or 0 if it has none.</summary>

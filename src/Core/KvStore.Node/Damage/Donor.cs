@@ -14,12 +14,12 @@ public sealed class Donor(KvNode node, PeerAgreements agreements)
     {
         ImmutableInterlocked.Update(ref _askers, askers => askers.Add(asker));
         var status = node.Status;
-        if (RepairRules.RefusalToGive(FactsOf(status)) is { } refusal)
+        if (RepairRules.RefusalToGive(FactsOf(status, asker)) is { } refusal)
             return refusal;
         return node.TryAsk(RequestId.None, new NodeRequest.SendStore(asker, status.Term)) ? null : "it is too busy";
     }
 
-    private OwnStoreFacts FactsOf(NodeStatus status)
+    private OwnStoreFacts FactsOf(NodeStatus status, MemberId asker)
     {
         var voters = status
             .Members.Where(static member => !member.IsLearner)
@@ -32,6 +32,7 @@ public sealed class Donor(KvNode node, PeerAgreements agreements)
             IsDamaged = node.Damage is not null,
             IsSuspected = status.Suspension is { HasOtherData: true } || node.Applied.IsSuspected(status.Self),
             IsVoter = voters.Contains(status.Self),
+            HasAskerAgreed = agreements.With(asker) == Agreement.Agrees,
             OtherVoters = [.. others.Select(voter => (agreements.With(voter), _askers.Contains(voter)))],
         };
     }

@@ -13,6 +13,9 @@ public sealed record OwnStoreFacts
 
     public required bool IsVoter { get; init; }
 
+    /// <summary>True if the last comparison with the peer that asks has shown the same data.</summary>
+    public required bool HasAskerAgreed { get; init; }
+
     /// <summary>The last comparison with each other voter, and whether that voter has asked for a store.</summary>
     public required IReadOnlyList<(Agreement Agreement, bool HasAsked)> OtherVoters { get; init; }
 }

@@ -107,7 +107,11 @@ public static class RepairRules
             return DataMayBeWrong;
         // A voter that waits for a store cannot be compared. Without this, two damaged members could wait for ever.
         var voters = own.OtherVoters.Where(static voter => voter.Agreement != Agreement.Unknown || !voter.HasAsked);
-        return RefusalByTally([.. voters.Select(static voter => voter.Agreement)], ownVotes: own.IsVoter ? 1 : 0);
+        return RefusalByTally(
+            [.. voters.Select(static voter => voter.Agreement)],
+            ownVotes: own.IsVoter ? 1 : 0,
+            own.HasAskerAgreed
+        );
     }
 
     /// <summary>Why this member must not ask a peer for its store, or null.</summary>
@@ -144,7 +148,7 @@ public static class RepairRules
         if (hasAgreed)
             tally.Add(Agreement.Agrees);
         return tally.Contains(Agreement.Agrees)
-            ? RefusalByTally(tally, donorVotes)
+            ? RefusalByTally(tally, donorVotes, hasAgreed)
             : "its release does not check its data, and no other voter is known to agree with it";
     }
 
@@ -183,12 +187,15 @@ public static class RepairRules
     /// A copy of data that differs could give that data a majority. So the members that agree with a donor must
     /// outnumber the rest, even if all that are not compared yet should differ.
     /// </summary>
-    private static string? RefusalByTally(List<Agreement> others, int ownVotes)
+    private static string? RefusalByTally(List<Agreement> others, int ownVotes, bool hasAskerAgreed)
     {
         var agreeing = ownVotes + others.Count(static agreement => agreement == Agreement.Agrees);
         var differing = others.Count(static agreement => agreement == Agreement.Differs);
         var unknown = others.Count(static agreement => agreement == Agreement.Unknown);
-        if (differing + unknown == 0 || agreeing > differing + unknown)
+        // A member that had the same data gets nothing new. The voters that lag may be waiting for its snapshot.
+        if (differing == 0 && (unknown == 0 || hasAskerAgreed))
+            return null;
+        if (agreeing > differing + unknown)
             return null;
         return differing > 0 ? DataMayBeWrong : "its data has not been compared with that of the other members yet";
     }
