@@ -1,3 +1,5 @@
+using System.Text.RegularExpressions;
+
 namespace KvStore.Ctl.Tests;
 
 /// <summary>What kvctl answers to a wrong word. No endpoint is given, so no command can reach a server.</summary>
@@ -93,8 +95,10 @@ public sealed class MistakesTests
 
         (inScript.Code, watched.Code).Should().Be((3, 3));
         inScript.Errors.Should().NotContain(hint);
-        watched.Errors.Should().StartWith(inScript.Errors + hint);
+        WithoutTimes(watched.Errors).Should().StartWith(WithoutTimes(inScript.Errors) + hint);
     }
+
+    private static string WithoutTimes(string errors) => Regex.Replace(errors, "\"ts\":\"[^\"]*\"", "");
 
     private static async Task<(int Code, string Output, string Errors)> RunAsync(
         string line,
