@@ -36,7 +36,7 @@ internal sealed class LogOpening
         _directory = directory;
         _options = options;
         _skipsMax = skipsMax;
-        _replay = new Replay(options.LoadedBytesMax);
+        _replay = new Replay(options.LoadedBytesMax, options.IdentityIfLost);
     }
 
     public List<SegmentExtent> Segments { get; } = [];

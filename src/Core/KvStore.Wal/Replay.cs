@@ -14,7 +14,7 @@ namespace KvStore.Wal;
 /// <para>A gap of damaged records may have held a vote, or entries that replace earlier ones. So nothing before a gap
 /// counts, except the snapshot mark. Later records must tell the hard state, and where the log goes on (WAL-8).</para>
 /// </remarks>
-internal sealed class Replay(long loadedBytesMax)
+internal sealed class Replay(long loadedBytesMax, WalIdentity? identityIfLost)
 {
     private readonly List<EntryHead> _entries = [];
     private readonly TermRuns _readTerms = new();
@@ -131,6 +131,7 @@ internal sealed class Replay(long loadedBytesMax)
     // must be committed, so that every store which contains it also contains the lost ones.
     private bool TryBeginAfterDamage()
     {
+        Identity ??= identityIfLost;
         if (Identity is null || !_knowsIndex || !_knowsHardState)
             return false;
         if (_firstOnDisk <= Snapshot.Index.Next)

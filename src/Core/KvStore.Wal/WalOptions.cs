@@ -57,6 +57,9 @@ public sealed record WalOptions
     /// </summary>
     public LogIndex? EndsAtDamageAfter { get; init; }
 
+    /// <summary>Stands in if the head of the only segment is damaged. If null, such a log is refused.</summary>
+    public WalIdentity? IdentityIfLost { get; init; }
+
     /// <summary>
     /// True if another process may append while the log is read. Such a log must never be opened for writing.
     /// </summary>

@@ -121,6 +121,22 @@ public sealed class DamagedRecoveryTests : IDisposable
     }
 
     [Fact]
+    public async Task DamagedHead_OfTheOnlyFileOfTheLog_CostsARecoveryNothing()
+    {
+        await StartAsync();
+        foreach (var key in new[] { "first", "second", "third" })
+            await PutAsync(key);
+        await _member.TerminateAsync();
+        using (var log = File.OpenWrite(Directory.GetFiles(Data + "/member/wal", "*.wal").Single()))
+            log.Write(new byte[4096]);
+
+        var recovery = await RecoverAsync();
+
+        recovery.ExitCode.Should().Be(0, recovery.Errors);
+        await MustServeTheExpectedKeysAsync();
+    }
+
+    [Fact]
     public async Task DamagedLog_WhoseEntryTheStoreLacks_IsRecoveredUpToThere_OnlyByForce()
     {
         await StartAsync();

@@ -2,6 +2,7 @@ using System.Linq;
 using KvStore.Mvcc;
 using KvStore.Platform;
 using KvStore.Primitives;
+using KvStore.Wal;
 
 namespace KvStore.Node;
 
@@ -187,8 +188,29 @@ public sealed class RecoverySource(IFileSystem files, NodeOptions options)
     {
         var overlay = new UnwrittenFiles(files);
         var stores = new UnwrittenStores(open);
-        var reading = options with { Wal = options.Wal with { EndsAtDamageAfter = LastEntryIn(overlay, stores) } };
-        return RecoveredData.Open(overlay, stores, reading, changes, progress ?? new());
+        var wal = options.Wal with
+        {
+            EndsAtDamageAfter = LastEntryIn(overlay, stores),
+            IdentityIfLost = TryReadIdentity(),
+        };
+        return RecoveredData.Open(overlay, stores, options with { Wal = wal }, changes, progress ?? new());
+    }
+
+    /// <summary>
+    /// Only the log has the cluster's ID. Without it, the directory's random ID gives the recovered cluster another
+    /// one.
+    /// </summary>
+    private WalIdentity? TryReadIdentity()
+    {
+        try
+        {
+            var known = new IdentityFile(new UnwrittenFiles(files), options).Read();
+            return known is null ? null : new WalIdentity(new ClusterId(known.Directory), new MemberId(known.Member));
+        }
+        catch (StorageException)
+        {
+            return null;
+        }
     }
 
     private LogIndex LastEntryIn(UnwrittenFiles overlay, UnwrittenStores stores)
