@@ -10,7 +10,7 @@ public sealed class RepairRulesTests
     private const string Differed = "its data was seen to differ from this member's";
     private const string NotCompared = "its data has not been compared with that of the other members yet";
     private const string NoWitness =
-        "its release does not check its data, and no other voter is known to agree with it";
+        "its release does not check its data, and no other voter is known to agree with it; start the others";
 
     private static readonly OwnStoreFacts _sound = new()
     {
@@ -142,7 +142,7 @@ public sealed class RepairRulesTests
     [InlineData(false, 'a', "0", null)]
     [InlineData(false, 'a', "2", null)]
     [InlineData(false, 'a', "222", MayBeWrong)]
-    [InlineData(false, 'u', "", NoWitness)]
+    [InlineData(false, 'u', "", null)]
     [InlineData(false, 'u', "0", NoWitness)]
     [InlineData(false, 'u', "2", NoWitness)]
     [InlineData(false, 'u', "1", null)]
@@ -158,6 +158,16 @@ public sealed class RepairRulesTests
         var others = digests.Select(static (digit, i) => Peer(2 + i, (uint)(digit - '0')));
 
         RepairRules.RefusalToAsk(donor, [donor, .. others]).Should().Be(refusal);
+    }
+
+    [Fact]
+    public void ThirdMember_OfAnOlderRelease_IsAsked_IfTheSecondIsStorelessToo()
+    {
+        var third = Peer(1, digest: 1) with { ChecksItself = false };
+        var second = Peer(2, digest: 0) with { IsStoreless = true };
+
+        RepairRules.RefusalToAsk(third, [third, second]).Should().BeNull();
+        RepairRules.RefusalToAsk(second, [third, second]).Should().Be("it waits for a store, too");
     }
 
     [Fact]

@@ -13,6 +13,7 @@ internal sealed class DifferingData(NodeRun run)
     private readonly HashSet<(MemberId Member, MemberId Voter)> _seen = [];
     private readonly HashSet<(SimulatedProcess Donor, MemberId Asker)> _asked = [];
     private readonly HashSet<MemberId> _forgetful = [];
+    private readonly HashSet<MemberId> _storeless = [];
     private NodeMember? _odd;
 
     /// <summary>
@@ -46,6 +47,8 @@ internal sealed class DifferingData(NodeRun run)
 
     public void OnSeen(NodeMember member, MemberId voter) => _seen.Add((member.Id, voter));
 
+    public void OnSeenStoreless(MemberId member) => _storeless.Add(member);
+
     /// <summary>A disk that fails calls, or is full, may lose what its member has seen.</summary>
     public void OnDiskFault(NodeMember member) => _forgetful.Add(member.Id);
 
@@ -67,9 +70,12 @@ internal sealed class DifferingData(NodeRun run)
             .Where(member => !member.IsLearner && member.Id != donor.Id)
             .Select(static member => member.Id)
             .ToList();
-        if (Remembers(asker.Id, donor.Id) || voters.Exists(voter => Remembers(donor.Id, voter)))
+        bool NeedsStore(MemberId voter) =>
+            isOlder ? voter == asker.Id || _storeless.Contains(voter) : _asked.Contains((donor.Process!, voter));
+
+        if (Remembers(asker.Id, donor.Id) || (!isOlder && voters.Exists(voter => Remembers(donor.Id, voter))))
             run.World.Fail($"DAMAGE-5: member {donor.Id} was seen to differ, and gives its store to {asker.Id}");
-        else if (isOlder || !voters.TrueForAll(voter => _asked.Contains((donor.Process!, voter))))
+        else if (!voters.TrueForAll(NeedsStore))
             run.World.Fail($"DAMAGE-5: member {donor.Id} gives its store to {asker.Id} before it is compared");
     }
 

@@ -44,6 +44,8 @@ internal sealed class SimulatedRepairs
     /// <summary>The stranger that has taken the place of the present donor, or null.</summary>
     public ForeignDonor? Stranger { get; private set; }
 
+    private bool IsStoreless => _driver.IsStoreless && _process.IsAlive;
+
     private SimulatedWorld World => _run.World;
 
     private DifferingData Differing => _run.Damage!.Differing;
@@ -111,9 +113,13 @@ internal sealed class SimulatedRepairs
     {
         var id = listed.Id;
         var peer = Reach(id);
+        var isStoreless = _run.Active.Any(other => other.Id == id && other.Repairs is { IsStoreless: true });
+        if (isStoreless)
+            Differing.OnSeenStoreless(id);
         return new DonorFacts(id)
         {
-            IsConnected = peer is not null,
+            IsConnected = peer is not null || isStoreless,
+            IsStoreless = isStoreless,
             Agreement = _agreements.With(id),
             ChecksItself = _run.Network.Features(id).HasFlag(PeerFeatures.ComparedDonors),
             Digest = peer is null ? [] : DifferingData.DigestOf(peer),

@@ -1,7 +1,9 @@
 using KvStore.Api;
+using KvStore.Grpc;
 using KvStore.Node;
 using KvStore.PeerTransport;
 using KvStore.Platform;
+using KvStore.Primitives;
 
 namespace KvStore.Server;
 
@@ -19,6 +21,9 @@ internal sealed class RepairJob(
     Func<CancellationToken, Task<IEnumerable<KnownPeer>>> listPeers
 )
 {
+    /// <summary>A peer lists the members from its memory.</summary>
+    public static readonly TimeSpan ListTimeout = TimeSpan.FromSeconds(5);
+
     private string NoRepairNow =>
         driver.IsStoreless
             ? "cannot repair the damaged store now; this member keeps trying"
@@ -92,6 +97,7 @@ internal sealed class RepairJob(
         return new DonorFacts(peer.Id)
         {
             IsConnected = network.ConnectedFor(peer.Id) is not null,
+            IsStoreless = digest.Count == 0 && await IsStorelessAsync(peer.Id, stopping),
             Agreement = agreements.With(peer.Id),
             ChecksItself = features.HasFlag(PeerFeatures.ComparedDonors),
             Digest = digest,
@@ -99,7 +105,23 @@ internal sealed class RepairJob(
             IsLeader = peer.IsLeader,
         };
     }
+
+    /// <summary>Each member that runs with a store lists the members. A storeless one knows no call.</summary>
+    private async Task<bool> IsStorelessAsync(MemberId peer, CancellationToken stopping)
+    {
+        if (network.ConnectedFor(peer) is null)
+            return false;
+        try
+        {
+            await network.CallAsync(peer, PeerCallNames.Members, default, ListTimeout, stopping);
+            return false;
+        }
+        catch (GrpcException refused)
+        {
+            return refused.Code == StatusCode.Unimplemented;
+        }
+    }
 }
 
 /// <summary>Another member, as a list of members shows it.</summary>
-internal readonly record struct KnownPeer(Primitives.MemberId Id, bool IsLearner, bool IsLeader);
+internal readonly record struct KnownPeer(MemberId Id, bool IsLearner, bool IsLeader);

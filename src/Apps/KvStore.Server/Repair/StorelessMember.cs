@@ -23,9 +23,6 @@ internal sealed class StorelessMember(ServerParts parts, StorageException failur
 
     private static readonly TimeSpan _surveyPause = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>A peer answers from its memory.</summary>
-    private static readonly TimeSpan _listTimeout = TimeSpan.FromSeconds(5);
-
     /// <summary>Returns the fetch to install, or null if the member's own store can be read again.</summary>
     /// <exception cref="StorageException">No peer has sent a store. The member's data is unchanged.</exception>
     public async Task<StoreFetch?> RunAsync(CancellationToken stop)
@@ -95,7 +92,7 @@ internal sealed class StorelessMember(ServerParts parts, StorageException failur
         {
             try
             {
-                var answer = await network.CallAsync(peer, PeerCallNames.Members, default, _listTimeout, stop);
+                var answer = await network.CallAsync(peer, PeerCallNames.Members, default, RepairJob.ListTimeout, stop);
                 var others = MemberListResponse
                     .Parser.ParseFrom(answer.Span)
                     .Members.Where(member => member.ID != node.Self.Value);

@@ -44,7 +44,7 @@ public static class Remedies
 
     /// <summary>The advice for a damaged store beside a sound log.</summary>
     public const string ReplaceStore =
-        "the log is sound, so a member with peers fetches a sound store from them when it starts, and loses nothing: start all members, and make room for a second store. "
+        "the log is sound, so a member that has run with peers fetches a sound store from them when it starts, and loses nothing: start all members, and make room for a second store. "
         + "Otherwise put the file back from a complete copy. Only if no member has a sound store, save the readable keys with \"kvctl export\", "
         + "and then run \"kvctl member recover\" with this member's --data-dir and any --wal-dir, or restore a backup";
 

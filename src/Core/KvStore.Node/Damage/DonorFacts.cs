@@ -8,6 +8,9 @@ public sealed record DonorFacts(MemberId Id)
 {
     public required bool IsConnected { get; init; }
 
+    /// <summary>True if the peer is connected, but cannot run with its store either.</summary>
+    public bool IsStoreless { get; init; }
+
     /// <summary>The last comparison of the peer's data with that of the member that asks.</summary>
     public required Agreement Agreement { get; init; }
 

@@ -121,6 +121,8 @@ public static class RepairRules
     {
         if (!donor.IsConnected)
             return "it is not connected";
+        if (donor.IsStoreless)
+            return "it waits for a store, too";
         var voters = peers.Where(static peer => !peer.IsLearner).ToList();
         var witnesses = voters.Where(voter => voter != donor).ToList();
         Agreement Now(DonorFacts witness) =>
@@ -144,12 +146,12 @@ public static class RepairRules
             return null;
 
         // An older release gives its store before it has compared it, so the member that asks must do that.
-        List<Agreement> tally = [.. witnesses.Select(Now)];
+        List<Agreement> tally = [.. witnesses.Where(static witness => !witness.IsStoreless).Select(Now)];
         if (hasAgreed)
             tally.Add(Agreement.Agrees);
-        return tally.Contains(Agreement.Agrees)
+        return tally.Count == 0 || tally.Contains(Agreement.Agrees)
             ? RefusalByTally(tally, donorVotes, hasAgreed)
-            : "its release does not check its data, and no other voter is known to agree with it";
+            : "its release does not check its data, and no other voter is known to agree with it; start the others";
     }
 
     /// <summary>Followers come first, because the leader has the most work, and learners are often far away.</summary>
