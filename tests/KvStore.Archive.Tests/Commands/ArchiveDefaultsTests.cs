@@ -224,6 +224,39 @@ public sealed class ArchiveDefaultsTests : IAsyncDisposable
         alone.Errors.Should().Contain("no member answers");
     }
 
+    [Fact]
+    public async Task ClusterThatCannotBeAsked_StopsWhatMakesData_AndVerify_UntilTheLoginWorksOrTheUrlIsGiven()
+    {
+        var (server, _) = await StartWithAKeyAsync("production");
+        _ctl.Variables["KVCTL_ARCHIVE_URL"] = _ctl.Url;
+        _ctl.Variables["KVCTL_ENDPOINTS"] = server.Endpoint;
+        await _ctl.SucceedAsync("user", "add", "root:secret");
+        await _ctl.SucceedAsync("user", "add", "backup:secret");
+        await _ctl.SucceedAsync("auth", "enable");
+        var snapshot = _ctl.Folder.Combine("restored.db");
+        string[] restore = ["archive", "restore", "--to-snapshot", snapshot];
+        const string Refusal = "the cluster refuses the login";
+
+        foreach (var command in new[] { restore, ["archive", "verify"], _revert })
+        {
+            (await RefusedAsync(command)).Should().Contain(Refusal).And.NotContain("no member answers");
+            (await RefusedAsync([.. command, "--user=root:wrong"])).Should().Contain(Refusal);
+        }
+
+        var withTls = $"--endpoints=https://{server.Endpoint.Split("://")[^1]}";
+        (await RefusedAsync([.. restore, withTls])).Should().Contain("the TLS settings do not fit the cluster");
+        Path.Exists(snapshot).Should().BeFalse();
+        var got = await _ctl.CtlAsync("archive", "get", "key");
+        got.Output.Should().Be("key\nproduction\n");
+        got.Errors.Should().Contain(Refusal);
+
+        await _ctl.SucceedAsync("archive", "verify", "--user=backup:secret");
+        await _ctl.SucceedAsync([.. restore, _ctl.Url]);
+        File.Delete(snapshot);
+        await server.TerminateAsync();
+        await _ctl.SucceedAsync([.. restore, "--user=root:wrong"]);
+    }
+
     private async Task<string> RefusedAsync(params string[] words)
     {
         var result = await _ctl.CtlAsync(words);

@@ -39,7 +39,13 @@ internal sealed class ArchiveDefaults(Invocation call, OpenedArchive archive, Ar
         // A list asks the cluster in any case, to mark its history.
         if (!HasCluster || !(hasDefaultUrl || HasDefaultHistory || use == ArchiveUse.List))
             return;
-        _running = RunningArchive.Ask(call);
+        (_running, var refusal) = RunningArchive.Ask(call);
+        if (refusal is not null)
+        {
+            StopOrWarn($"{refusal}, so the archive is not compared with the cluster's", "correct that");
+            return;
+        }
+
         if (_running is null)
         {
             if (hasDefaultUrl)
@@ -50,18 +56,10 @@ internal sealed class ArchiveDefaults(Invocation call, OpenedArchive archive, Ar
         _elsewhere = WhyElsewhere(_running);
         if (_elsewhere is null)
             return;
-        if (!hasDefaultUrl)
-        {
-            Warn(_elsewhere);
-            return;
-        }
-
-        var doubt = $"{_elsewhere}, so {ArchiveVariables.Url} may name that of another cluster, or a former one";
-        if (StopsForDoubt)
-            throw new ArchiveException(
-                $"{doubt}; correct that variable or the endpoints, or give {archive.Url} as an argument"
-            );
-        Warn(doubt);
+        var doubt = hasDefaultUrl
+            ? $"{_elsewhere}, so {ArchiveVariables.Url} may name that of another cluster, or a former one"
+            : _elsewhere;
+        StopOrWarn(doubt, "correct that variable or the endpoints");
     }
 
     /// <summary>
@@ -116,6 +114,14 @@ internal sealed class ArchiveDefaults(Invocation call, OpenedArchive archive, Ar
         if (isGuess && StopsForDoubt)
             throw new ArchiveException($"{doubt}; {HowToChoose}");
         Warn($"{doubt}; --history chooses one");
+    }
+
+    /// <summary>A doubt about the URL never stops a command that has the URL as an argument.</summary>
+    private void StopOrWarn(string doubt, string remedy)
+    {
+        if (hasDefaultUrl && StopsForDoubt)
+            throw new ArchiveException($"{doubt}; {remedy}, or give {archive.Url} as an argument");
+        Warn(doubt);
     }
 
     private string? WhyElsewhere(RunningArchive running)

@@ -1,5 +1,8 @@
 using KvStore.Archive.Stores;
+using KvStore.Grpc;
+using KvStore.Grpc.Client;
 using KvStore.Platform.Linux;
+using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
@@ -22,8 +25,11 @@ internal sealed record RunningArchive
     /// <summary>The highest revision that a member knows to be archived in <see cref="History"/>.</summary>
     public required long Revision { get; init; }
 
-    /// <summary>Returns null if no member answers. Blocks on I/O.</summary>
-    public static RunningArchive? Ask(Invocation call)
+    /// <summary>
+    /// Returns the members' report, or else why members that run give none. Both are null if no member answers. Blocks
+    /// on I/O.
+    /// </summary>
+    public static (RunningArchive? Report, string? Refusal) Ask(Invocation call)
     {
         ExaminedCluster cluster;
         try
@@ -33,12 +39,15 @@ internal sealed record RunningArchive
         catch (Exception unusable) when (unusable is CtlException or ArgumentException or IOException)
         {
             // The certificates may be lost with the cluster, which must not keep anybody from reading the archive.
-            return null;
+            return (null, null);
         }
 
-        var readings = cluster.Members.Select(static member => member.Reading).Concat(cluster.Strays);
+        var readings = cluster.Members.Select(static member => member.Reading).Concat(cluster.Strays).ToList();
         var statuses = readings.Select(static reading => reading?.Status).OfType<StatusResponse>().ToList();
-        return statuses.Count == 0 ? null : Of(statuses);
+        if (statuses.Count > 0)
+            return (Of(statuses), null);
+        var refusals = readings.Select(static reading => RefusalIn(reading?.StatusFailure));
+        return (null, refusals.FirstOrDefault(static refusal => refusal is not null));
     }
 
     public static RunningArchive Of(IEnumerable<StatusResponse> statuses)
@@ -64,6 +73,22 @@ internal sealed record RunningArchive
     {
         var least = Urls.MaxBy(reported => MatchOf(url, reported));
         return (least is null ? PlaceMatch.Unknown : MatchOf(url, least), least);
+    }
+
+    /// <summary>Describes a failure which shows that a server runs at the endpoint. Null for other failures.</summary>
+    private static string? RefusalIn(Exception? failure)
+    {
+        var cause = ConnectionFailure.Of(failure)?.Cause;
+        var isOfLogin =
+            cause == ConnectionCause.ClientCertificate
+            || MemberReading.IsAboutUsers(failure)
+            || failure is GrpcException { Code: StatusCode.Unauthenticated }
+            || (failure as GrpcException)?.Status.Message == EtcdErrors.AuthFailed.Text;
+        if (isOfLogin)
+            return $"the cluster refuses the login ({MemberReading.Words(failure)})";
+        return cause is ConnectionCause.ServerCertificate or ConnectionCause.Scheme
+            ? $"the TLS settings do not fit the cluster ({MemberReading.Words(failure)})"
+            : null;
     }
 
     /// <summary>
