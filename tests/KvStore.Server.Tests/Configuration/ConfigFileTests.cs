@@ -135,6 +135,7 @@ public sealed class ConfigFileTests : IDisposable
     [InlineData("max-wals: many")]
     [InlineData("socket-reuse-port: false")]
     [InlineData("cert-file:")]
+    [InlineData("client_transport_security: {}")]
     [InlineData("trusted-ca-file: ''")]
     [InlineData("force_new_cluster: no")]
     [InlineData("socket-reuse-port: yes\nsocket-options: {reuse-port: true}")]

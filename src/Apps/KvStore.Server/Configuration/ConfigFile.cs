@@ -230,8 +230,8 @@ internal sealed class ConfigFile
     private void RefuseOrWarn(StrayKey stray)
     {
         var flags = ConfigFileKeys.FlagsMeantBy(stray.Key);
-        var changesNothing =
-            IsEmpty(stray.Value) || (flags.Length > 0 && flags.All(flag => ChangesNothing(flag, stray.Value)));
+        var isEmpty = IsEmpty(stray.Value) || stray.Value.Entries is [];
+        var changesNothing = isEmpty || (flags.Length > 0 && flags.All(flag => ChangesNothing(flag, stray.Value)));
         if (!changesNothing)
             throw Refusal(stray.Line, stray.Problem);
         Warn(stray.Line, stray.Problem);
