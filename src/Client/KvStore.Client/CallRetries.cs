@@ -42,6 +42,13 @@ internal sealed class CallRetries(
     private int _unavailable;
     private int _unreached;
     private int _moves;
+    private int _unreadable;
+
+    /// <summary>
+    /// Whether the retries end once as many attempts as there are endpoints have met a damaged store. It is for a
+    /// caller that can then ask for less.
+    /// </summary>
+    public bool EndsAtDamage { get; init; }
 
     /// <summary>
     /// True once the only endpoint has led to no member with a leader. Further attempts must not ask for a leader, so
@@ -134,6 +141,8 @@ internal sealed class CallRetries(
 
         // A failed log-in has already been retried.
         if (failure.IsOfLogIn || (rule != RepeatRule.IfUnavailable && !IsLeaderless(failure)))
+            return null;
+        if (EndsAtDamage && failure.IsOfDamage() && ++_unreadable >= endpoints)
             return null;
         _unavailable++;
         if (_unavailable >= CallSender.RefusalsMax * endpoints && !IsLeaderless(failure))

@@ -105,6 +105,7 @@ internal sealed class CallSender : IDisposable
         TRequest request,
         MessageParser<TResponse> parser,
         int? answerBytesMax,
+        bool endsAtDamage,
         CancellationToken cancellationToken
     )
         where TRequest : IMessage<TRequest>
@@ -113,7 +114,7 @@ internal sealed class CallSender : IDisposable
             path,
             request,
             parser,
-            new CallRules(CallKind.Read, AnswerBytesMax: answerBytesMax),
+            new CallRules(CallKind.Read, AnswerBytesMax: answerBytesMax, EndsAtDamage: endsAtDamage),
             cancellationToken
         );
 
@@ -493,7 +494,10 @@ internal sealed class CallSender : IDisposable
                         timeout,
                         started,
                         requiresLeader
-                    );
+                    )
+                    {
+                        EndsAtDamage = rules.EndsAtDamage,
+                    };
                     await retries
                         .BackOffOrThrowAsync(path, isOverdue ? Overdue(failure) : failure, token, cancellationToken)
                         .ConfigureAwait(false);
@@ -556,7 +560,12 @@ internal sealed class CallSender : IDisposable
         return headers;
     }
 
-    private readonly record struct CallRules(CallKind Kind, Action? OnDoubt = null, int? AnswerBytesMax = null);
+    private readonly record struct CallRules(
+        CallKind Kind,
+        Action? OnDoubt = null,
+        int? AnswerBytesMax = null,
+        bool EndsAtDamage = false
+    );
 
     private enum CallKind
     {

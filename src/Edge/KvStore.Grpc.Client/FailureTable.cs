@@ -78,6 +78,10 @@ internal static class FailureTable
     public static bool IsOfSuspended(this GrpcException failure) =>
         failure.Trailers[RefusalReasons.Trailer] == RefusalReasons.Suspended;
 
+    /// <summary>Whether the member cannot read a part of its store that the call needs.</summary>
+    public static bool IsOfDamage(this GrpcException failure) =>
+        failure.Status.Message == KvStoreErrors.StoreUnreadable.Text;
+
     /// <summary>Whether a member says that it has no leader, or a replica that it has stopped serving.</summary>
     public static bool IsLeaderless(this GrpcException failure) =>
         failure.Code == StatusCode.Unavailable && (SaysLeaderless(failure.Status.Message) || failure.IsOfSuspended());

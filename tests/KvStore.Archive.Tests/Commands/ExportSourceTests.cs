@@ -41,6 +41,45 @@ public sealed class ExportSourceTests(ArchivingMember member) : IClassFixture<Ar
     }
 
     [Theory]
+    [InlineData("data/member/identity")]
+    [InlineData("data/member/snap/new")]
+    [InlineData("link/identity")]
+    [InlineData("other/member/wal/segment")]
+    [InlineData("other/member/identity")]
+    public async Task Output_AmongTheMembersFiles_IsRefused(string name)
+    {
+        using var folder = new TestFolder();
+        Directory.CreateDirectory(folder.Combine("data/member/snap"));
+        Directory.CreateDirectory(folder.Combine("other/member/wal"));
+        Directory.CreateSymbolicLink(folder.Combine("link"), folder.Combine("data/member"));
+
+        var export = await member.CtlAsync(
+            "export",
+            $"--data-dir={folder.Combine("data")}",
+            $"--wal-dir={folder.Combine("other/member/wal")}",
+            $"--output={folder.Combine(name)}"
+        );
+
+        export.Errors.Should().Contain("which has a member's files");
+        export.ExitCode.Should().Be(128);
+    }
+
+    [Fact]
+    public async Task DirectoryOfARunningMember_IsNamed_AlsoIfOnlyTheLogIsItsOwn()
+    {
+        await using var ctl = new ArchivingMember();
+        await ctl.StartAsync(ctl.NewMember("running"));
+        var running = ctl.Folder.Combine("running");
+        var log = running + "/member/wal";
+
+        var ofBoth = await ctl.CtlAsync("export", "--data-dir", running, "--wal-dir", log);
+        var ofLog = await ctl.CtlAsync("export", "--data-dir", ctl.Folder.Combine("stopped"), "--wal-dir", log);
+
+        ofBoth.Errors.Should().Contain($"a running member uses {running};");
+        ofLog.Errors.Should().Contain($"a running member uses {log};");
+    }
+
+    [Theory]
     [InlineData("--at needs --archive", "--at=now")]
     [InlineData("--skip-hash-check needs --snapshot", "--skip-hash-check")]
     [InlineData("--archive and --snapshot cannot be set at the same time, choose one", "--archive=a", "--snapshot=b")]

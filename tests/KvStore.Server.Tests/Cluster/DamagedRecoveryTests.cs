@@ -75,6 +75,25 @@ public sealed class DamagedRecoveryTests : IDisposable
     }
 
     [Fact]
+    public async Task Export_FromTheRunningMember_NamesTheKeyThatItCannotRead()
+    {
+        await StartWithoutTheLogsBeginningAsync();
+        await PutAsync("intact");
+        await PutAsync("lost");
+        var lost = await PutAsync("lost");
+        await RestartAsync();
+        await _member.KillAsync();
+        Damage(lost);
+        _member.Start();
+        await _member.UntilReadyAsync();
+
+        var export = await Kvctl.Plain.RunAsync("export", "--endpoints", _member.Endpoint);
+
+        export.ExitCode.Should().Be(1);
+        export.Errors.Should().ContainAll("no member at the endpoints can read the key \"lost\"", "--data-dir");
+    }
+
+    [Fact]
     public async Task Export_OfADamagedDirectory_HasTheReadableKeys_ListsTheOthers_AndChangesNothing()
     {
         await StartWithoutTheLogsBeginningAsync();

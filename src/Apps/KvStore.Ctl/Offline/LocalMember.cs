@@ -18,7 +18,7 @@ internal static class LocalMember
         catch (StorageException refused) when (refused.Failure == StorageFailure.Locked)
         {
             throw Outcome.Refusal(
-                $"a running member uses {given.DataDirectory}; stop it first (systemctl stop kvstore)"
+                $"a running member uses {DirectoryInUse(files, given)}; stop it first (systemctl stop kvstore)"
             );
         }
     }
@@ -51,5 +51,20 @@ internal static class LocalMember
                 $"the member's settings are in {other}; name its directories with --data-dir and --wal-dir"
             )
             : settings;
+    }
+
+    /// <summary>Which of the two directories is locked. A wrong --wal-dir may be that of another member.</summary>
+    private static string DirectoryInUse(OsFileSystem files, NodeOptions given)
+    {
+        try
+        {
+            var withoutLog = new NodeOptions { DataDirectory = given.DataDirectory };
+            return MemberLocks.AreHeld(files, withoutLog) ? given.DataDirectory : given.WalDirectory;
+        }
+        catch (StorageException)
+        {
+            // The data directory cannot be locked at all, so the refused lock was that of the log.
+            return given.WalDirectory;
+        }
     }
 }

@@ -224,6 +224,7 @@ public sealed class KvCalls : IKvCalls
             _prefix.Add(request),
             RangeResponse.Parser,
             answerBytesMax,
+            endsAtDamage: request.Limit > 1,
             cancellationToken
         );
         return Received(await reading.ConfigureAwait(false));

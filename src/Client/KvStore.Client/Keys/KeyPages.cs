@@ -9,6 +9,7 @@ namespace KvStore.Client;
 /// <summary>
 /// Reads a range of any size in pages of bounded memory. etcd's API limits a page only by its number of keys, so that
 /// number follows the size of the page before, and a page that turns out too large is dropped and asked for again.
+/// So is a page that meets damage on every member, because each member may be able to read another part of it.
 /// </summary>
 internal sealed class KeyPages(KvCalls calls, PageSizes sizes, TimeProvider time)
 {
@@ -48,11 +49,8 @@ internal sealed class KeyPages(KvCalls calls, PageSizes sizes, TimeProvider time
                 int? answerBytesMax = request.Limit == 1 ? null : bytesMax;
                 page = await calls.PageAsync(request, answerBytesMax, cancellationToken).ConfigureAwait(false);
             }
-            catch (GrpcException refused)
-                when (request.Limit > 1 && refused.Code == StatusCode.ResourceExhausted && !refused.IsBusy())
+            catch (GrpcException refused) when (request.Limit > 1 && MayFewerKeysHelp(refused))
             {
-                // Clients, proxies and servers have different texts for a response that is too large. An error with
-                // another cause is thrown when the page is down to one key.
                 request.Limit = Math.Max(1, request.Limit / Factor);
                 continue;
             }
@@ -83,6 +81,13 @@ internal sealed class KeyPages(KvCalls calls, PageSizes sizes, TimeProvider time
     /// </summary>
     public static bool IsMemberBehind(RangeRequest request, GrpcException refused) =>
         request.Serializable && refused.Status.Message == EtcdErrors.FutureRevision.Text;
+
+    /// <summary>
+    /// Clients, proxies and servers have different texts for a response that is too large, so only its code counts. An
+    /// error that stays is thrown when the page is down to one key.
+    /// </summary>
+    private static bool MayFewerKeysHelp(GrpcException refused) =>
+        refused.IsOfDamage() || (refused.Code == StatusCode.ResourceExhausted && !refused.IsBusy());
 
     /// <summary>The most keys that may follow a page of `keys` keys, whose call lasted `took`.</summary>
     private static long NextKeysMax(long keys, TimeSpan took)

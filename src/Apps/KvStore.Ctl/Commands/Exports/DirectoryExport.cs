@@ -25,6 +25,24 @@ internal sealed class DirectoryExport(Invocation call, ExportWriter writer)
     /// <summary>What the export lacks because of damage, or null.</summary>
     public string? Gap { get; private set; }
 
+    /// <summary>Throws if the export could replace a member's file. The output's links must be resolved.</summary>
+    public static void RefuseOutputAmongMemberFiles(Invocation call, string output)
+    {
+        var given = LocalMember.GivenDirectories(call);
+        // Each of these folders may be a link to another disk.
+        List<string> folders = [given.MemberDirectory, given.StoreDirectory, given.WalDirectory];
+        var aboveLog = Path.GetDirectoryName(FileNames.FollowLinks(given.WalDirectory));
+        if (aboveLog is not null && Path.GetFileName(aboveLog) == Path.GetFileName(given.MemberDirectory))
+            folders.Add(aboveLog);
+        foreach (var folder in folders)
+        {
+            if (output.StartsWith(FileNames.FollowLinks(folder) + "/", StringComparison.Ordinal))
+                throw CtlException.BadArguments(
+                    GoText.Of($"--output is inside {folder}, which has a member's files; choose another folder")
+                );
+        }
+    }
+
     /// <summary>Writes the keys of the request's range, and returns their revision.</summary>
     public long Run(RangeRequest request)
     {

@@ -4,6 +4,7 @@ using Google.Protobuf;
 using KvStore.Archive;
 using KvStore.Client;
 using KvStore.Grpc;
+using KvStore.Grpc.Client;
 using KvStore.Platform.Linux;
 using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
@@ -86,6 +87,8 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
         var snapshot = GoText.ToFilePath(call.Value(SnapshotRange.FileFlag));
         if (snapshot.Length > 0 && FileNames.FollowLinks(snapshot) == target)
             throw CtlException.BadArguments("--output and --snapshot name the same file");
+        if (call.Value(DataDirectory.Flag).Length > 0)
+            DirectoryExport.RefuseOutputAmongMemberFiles(call, target);
         return WholeFile.WriteAsync(target, WriteAsync, call.Stopping);
 
         async Task<Summary> WriteAsync(FileStream file)
@@ -165,12 +168,9 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
         call.WaitAtBusyMembers();
         var leases = new LeaseTimes(call.Client, call.Stopping);
         var pages = call.Pages(PageSizes.Small);
-        var held = HeldPages.ReadAsync(
-            call,
-            request,
-            read => pages.ReadAsync(read, pinsRevision: true),
-            mayReadWhole: false
-        );
+        // The pages advance their request, so it always describes the keys that are not read yet.
+        var unread = request;
+        var held = HeldPages.ReadAsync(call, request, ReadPages, mayReadWhole: false);
         var revision = request.Revision;
         try
         {
@@ -189,8 +189,32 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
                 "the revision was compacted during the export; try again, or export from a snapshot with --snapshot"
             );
         }
+        catch (GrpcException refused) when (refused.IsOfDamage())
+        {
+            throw CtlException.Failure(
+                $"no member at the endpoints can read {await NameFirstKeyAsync(unread)} from its store; give the "
+                    + "endpoints of all members, or stop the members and export each directory with --data-dir"
+            );
+        }
 
         return revision;
+
+        IAsyncEnumerable<RangeResponse> ReadPages(RangeRequest read)
+        {
+            unread = read;
+            return pages.ReadAsync(read, pinsRevision: true);
+        }
+    }
+
+    /// <summary>A member has its keys in memory, so it can name a key whose value it cannot read.</summary>
+    private async Task<string> NameFirstKeyAsync(RangeRequest range)
+    {
+        var request = range.Clone();
+        request.KeysOnly = true;
+        var (answer, _) = await MemberVisit.TryAsync(call.Client.Kv.RangeAsync(request, call.Stopping));
+        return answer?.Kvs is [var first, ..]
+            ? $"the key {GoText.Quote(GoText.OfBytes(first.Key))}"
+            : "one of the keys";
     }
 
     private long FromSnapshot(SnapshotRange snapshot)
