@@ -11,6 +11,12 @@ public sealed class StorelessMemberTests
     {
         using var cluster = await ProcessCluster.StartAsync(new() { Flags = static _ => ["--election-timeout=5000"] });
         var (damaged, other, behind) = (cluster.Members[0], cluster.Members[1], cluster.Members[2]);
+        // A member gives no store before it has been compared with the others.
+        using var http = new HttpClient();
+        var metrics = new Uri($"http://{behind.Endpoint}/metrics");
+        await Until.TrueAsync(async () =>
+            (await http.GetStringAsync(metrics)).Split("\nkvstore_peer_data_differs{").Length == 3
+        );
         await behind.TerminateAsync();
         await Until.TrueAsync(
             async () => (await cluster.Ctl(damaged).RunAsync("put", "later", "kept")).ExitCode == 0,

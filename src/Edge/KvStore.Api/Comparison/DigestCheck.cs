@@ -25,6 +25,12 @@ public sealed class DigestCheck(
     /// <summary>The first comparisons come sooner, because a member gives no store before it is compared.</summary>
     private static readonly TimeSpan _firstInterval = TimeSpan.FromMilliseconds(250);
 
+    /// <summary>A voter that is not compared by then is down, or far behind.</summary>
+    private static readonly TimeSpan _firstComparisonsMax = TimeSpan.FromSeconds(30);
+
+    /// <summary>The voters that this process has compared.</summary>
+    private readonly HashSet<MemberId> _compared = [];
+
     /// <summary>The voters whose difference this process has logged.</summary>
     private readonly HashSet<MemberId> _logged = [];
 
@@ -32,14 +38,16 @@ public sealed class DigestCheck(
 
     public async Task RunAsync(CancellationToken stopping)
     {
+        var started = time.GetTimestamp();
         using var timer = new PeriodicTimer(_firstInterval, time);
         try
         {
             while (await timer.WaitForNextTickAsync(stopping).ConfigureAwait(false))
             {
                 await CheckAsync(stopping).ConfigureAwait(false);
-                if (timer.Period < _interval)
-                    timer.Period = 2 * timer.Period < _interval ? 2 * timer.Period : _interval;
+                var isLate = time.GetElapsedTime(started) >= _firstComparisonsMax;
+                if (timer.Period != _interval && (isLate || HasComparedAll()))
+                    timer.Period = _interval;
             }
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
@@ -74,9 +82,18 @@ public sealed class DigestCheck(
         // Differences come first, because a new one ends the agreements that were recorded before it.
         foreach (var (voter, verdict) in verdicts.OrderByDescending(static compared => compared.Value.Differs))
         {
+            _compared.Add(voter);
             agreements.Record(voter, verdict, node.Status.RemovedMembers);
             LogChange(voter, differs: agreements.With(voter) == Agreement.Differs, verdict.Index);
         }
+    }
+
+    /// <summary>False also while the member has no digest, because it may not know all voters yet.</summary>
+    private bool HasComparedAll()
+    {
+        var status = node.Status;
+        var others = status.Members.Where(member => !member.IsLearner && member.Id != status.Self);
+        return !node.Applied.Digest.IsEmpty && others.All(voter => _compared.Contains(voter.Id));
     }
 
     private IEnumerable<MemberId> ComparableVoters() =>
