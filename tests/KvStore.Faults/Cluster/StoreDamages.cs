@@ -74,11 +74,12 @@ internal sealed class StoreDamages(HistoryFile history)
     private static int RepairsOf(Member member) =>
         File.ReadLines(member.Server.LogPath).Count(static line => line.Contains(RepairLine, StringComparison.Ordinal));
 
+    /// <summary>-1 while the member waits for a store, and so has no such metric.</summary>
     private static async Task<long> ScrubsOfAsync(Member member)
     {
         const string Name = "kvstore_store_scrubs_total ";
         var lines = (await member.Client.Library.Maintenance.MetricsAsync()).Split('\n');
-        var sample = lines.Single(static line => line.StartsWith(Name, StringComparison.Ordinal));
-        return long.Parse(sample[Name.Length..], CultureInfo.InvariantCulture);
+        var sample = lines.SingleOrDefault(static line => line.StartsWith(Name, StringComparison.Ordinal));
+        return sample is null ? -1 : long.Parse(sample[Name.Length..], CultureInfo.InvariantCulture);
     }
 }
