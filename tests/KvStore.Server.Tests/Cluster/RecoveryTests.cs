@@ -119,6 +119,8 @@ public sealed class RecoveryTests : IDisposable
 
         await StartAsync([member], "the member cannot start");
         member.Process.Errors.Should().Contain("If the other members have no majority");
+        // With this file, a recovery could do without the head of the log.
+        await ShellAsync($"rm -f {DirectoryOf(member)}/member/identity");
         (await RecoverAsync(member))
             .Errors.Should()
             .Contain("recover another member, or restore a backup")
