@@ -362,6 +362,7 @@ public sealed class ArchiveRevertTests(ArchivingMember member) : IClassFixture<A
     [Fact]
     public async Task HistoryThatTheClusterHasLeftToACopy_NeedsOtherCluster_AndTheErrorSaysSo()
     {
+        const string Advice = "add --other-cluster, also if the cluster has left that history to a copy";
         await using var own = new ArchivingMember();
         await own.InitializeAsync();
         await own.SucceedAsync("put", "key", "before");
@@ -382,9 +383,11 @@ public sealed class ArchiveRevertTests(ArchivingMember member) : IClassFixture<A
         );
         string[] revert = ["archive", "revert", own.Url, "--prefix", "key", "--history", old, "--to-revision", "2"];
 
-        (await own.CtlAsync(revert))
-            .Errors.Should()
-            .Contain("add --other-cluster, also if the cluster has left that history to a copy");
+        (await own.CtlAsync(revert)).Errors.Should().Contain(Advice);
+        // A member makes the folder of a history a moment before the object that describes it.
+        var described = own.Folder.Combine($"archive/{(await Until.ArchivedAsync(own.Client)).History}/history");
+        File.Move(described, own.Folder.Combine("history"));
+        (await own.CtlAsync(revert)).Errors.Should().Contain(Advice);
         await own.SucceedAsync([.. revert, "--other-cluster"]);
 
         (await own.SucceedAsync("get", "key")).Should().Be("key\nbefore\n");

@@ -152,26 +152,7 @@ internal sealed class ArchiveDefaults(Invocation call, OpenedArchive archive, Ar
     /// The earliest known ancestor of a history, whose folder may have been deleted. Histories with the same root are
     /// related by restores or recoveries.
     /// </summary>
-    private ulong RootOf(ulong history)
-    {
-        var seen = new HashSet<ulong>();
-        while (archive.Histories.Contains(history) && seen.Add(history) && ParentOf(history) is not 0 and var parent)
-            history = parent;
-        return history;
-    }
-
-    private ulong ParentOf(ulong history)
-    {
-        try
-        {
-            return archive.ReaderOf(history).ReadLineage().Parent;
-        }
-        catch (ArchiveException)
-        {
-            // An unknown parent is no relation. `archive verify` reports the damage.
-            return 0;
-        }
-    }
+    private ulong RootOf(ulong history) => archive.AncestryOf(history)[^1];
 
     private void Say(string line)
     {

@@ -157,6 +157,17 @@ internal sealed class OpenedArchive : IDisposable
         return reader;
     }
 
+    /// <summary>
+    /// A history and its known ancestors, from the newest to the oldest. The oldest one's folder may have been deleted.
+    /// </summary>
+    public List<ulong> AncestryOf(ulong history)
+    {
+        List<ulong> ancestry = [history];
+        while (Histories.Contains(ancestry[^1]) && ParentOf(ancestry[^1]) is { } parent && !ancestry.Contains(parent))
+            ancestry.Add(parent);
+        return ancestry;
+    }
+
     /// <summary>The moment that one of the <see cref="MomentFlags"/> names, or the latest.</summary>
     public ArchiveMoment Moment()
     {
@@ -269,6 +280,21 @@ internal sealed class OpenedArchive : IDisposable
     /// A bucket as of an earlier time also lists the folders that were made later, or emptied earlier. False for those.
     /// </summary>
     private bool Existed(ulong history) => Url.AsOf is null || ReaderOf(history).StoredBytes > 0;
+
+    private ulong? ParentOf(ulong history)
+    {
+        try
+        {
+            var parent = ReaderOf(history).ReadLineage().Parent;
+            return parent == 0 ? null : parent;
+        }
+        catch (ArchiveException)
+        {
+            // An unknown parent is no relation. A member may be just writing the object that names the parent;
+            // `archive verify` reports its damage.
+            return null;
+        }
+    }
 
     private static ArchiveKeys ReadKeys(string source, string path) =>
         Read($"invalid {source} {GoText.Quote(path)}", () =>

@@ -55,10 +55,7 @@ internal static class RevertSource
 
     private static bool Continues(OpenedArchive archive, string own)
     {
-        var seen = new HashSet<ulong>();
         var history = archive.Histories.Find(known => ArchiveNames.Folder(known) == own);
-        while (history != archive.Reader.History && archive.Histories.Contains(history) && seen.Add(history))
-            history = archive.ReaderOf(history).ReadLineage().Parent;
-        return history == archive.Reader.History;
+        return archive.AncestryOf(history).Contains(archive.Reader.History);
     }
 }
