@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using Grpc.Core;
 using KvStore.Protocol.Conditions;
 using KvStore.Testing;
 
@@ -75,6 +76,22 @@ public sealed class MemberStatesTests
             .Should()
             .MatchRegex("^Start all members.*make room.*member remove")
             .And.NotContain("recover");
+    }
+
+    [Fact]
+    public async Task Damage_ThatDoctorsHashIsTheFirstToMeet_IsFound_AlsoIfThatCallEndsInATimeout()
+    {
+        var conditions = new MemberConditions();
+        await using var cluster = await StubCluster.StartAsync(server: null, conditions);
+        cluster.OnHash = () =>
+        {
+            conditions.StoreDamage = "a block has a wrong checksum";
+            throw new RpcException(new Status(StatusCode.DeadlineExceeded, "context deadline exceeded"));
+        };
+
+        var doctor = await Consultation.AtAsync(cluster.LeaderEndpoint, Ignored);
+
+        doctor.Names.Should().Contain("StoreDamaged");
     }
 
     [Fact]

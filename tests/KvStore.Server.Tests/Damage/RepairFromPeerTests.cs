@@ -206,9 +206,6 @@ public sealed class RepairFromPeerTests
         var record = Path.Combine(cluster.Folder(member.Name), "member/snap/repairs");
         await File.WriteAllLinesAsync(record, Enumerable.Repeat($"{DateTimeOffset.UtcNow.ToUnixTimeSeconds()}", 3));
         await cluster.StartMembersAsync(member);
-        // Without a scrub, only a read finds the damage, and doctor may take the status before its hash meets it.
-        using (var channel = cluster.Connect(member))
-            await MustBeUnreadableAsync(() => channel.GetAsync($"key{DamagedKey}"));
 
         var doctor = await cluster.Ctl().RunAsync("doctor");
 

@@ -195,12 +195,11 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
         // Before 3.6, etcd does not say which revision it has hashed.
         if (hash is { HashRevision: 0 })
             hash.HashRevision = request.Revision > 0 ? request.Revision : hash.Header?.Revision ?? 0;
+        var hasMetDamage = Reading.HashMetDamage || (failure is not null && await IsDamageAsync(failure, stopping));
         Reading = Reading with
         {
             Hash = hash,
-            HashMetDamage =
-                Reading.HashMetDamage
-                || (failure as GrpcException)?.Status.Message == KvStoreErrors.StoreUnreadable.Text,
+            HashMetDamage = hasMetDamage,
             WhyNoHash =
                 hash is not null ? null
                 : IsAboutUsers(failure) ? "it needs the role root"
@@ -290,6 +289,19 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
         var isOutdated = Reading.ReadFailure is not null && status.Leader != 0 && !Reading.HasRoleAsIn(status);
         var failure = isOutdated ? await TryReadAsync(cancellation) : Reading.ReadFailure;
         Reading = Reading with { Status = status, ReadFailure = failure };
+    }
+
+    /// <summary>
+    /// Whether a call has failed on a damaged store. The client repeats such a call, so it may end in a timeout; only a
+    /// later status then shows the damage.
+    /// </summary>
+    private async Task<bool> IsDamageAsync(Exception failure, CancellationToken stopping)
+    {
+        if ((failure as GrpcException)?.Status.Message == KvStoreErrors.StoreUnreadable.Text)
+            return true;
+        using var limit = Limited(TimeSpan.Zero, stopping);
+        var (status, _) = await TryAsync(StatusAsync(limit.Token));
+        return status?.Header.MemberId == Reading.Id && ReportedConditions.Of(status).StoreDamage is [_, ..];
     }
 
     /// <summary>Returns why a linearizable read fails, or null.</summary>
