@@ -103,6 +103,18 @@ public sealed class ClusterFolderTests : IDisposable
     }
 
     [Fact]
+    public async Task Renewal_NamesTheLineOfTheSharedFile_ThatItsMemberFilesLeaveOut()
+    {
+        await _machine.InFolderAsync(_three);
+        await File.WriteAllLinesAsync(PathOf("settings.env"), ["ETCD_FORCE_NEW_CLUSTER=true"]);
+
+        var renewed = await _machine.AttemptAsync(In("cert", "renew"));
+
+        renewed.Output.Should().StartWith("changed: ");
+        renewed.Errors.Should().Contain("ETCD_FORCE_NEW_CLUSTER belongs to a single member");
+    }
+
+    [Fact]
     public async Task Create_NamesTheNextStep_AndMistypedSettings()
     {
         await _machine.ShellAsync(

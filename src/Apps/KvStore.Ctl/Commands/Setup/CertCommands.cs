@@ -96,6 +96,8 @@ internal static class CertCommands
         // A job hands out the files after "changed". Another release's wording of kvctl.env is no reason for that.
         if (folder.HasChanges)
             ClusterRecord.Refresh(folder, authority, record);
+        if (folder.HasChanges && record is not null)
+            FolderSettings.WarnOfWithheld(call, folder, record);
         return WithExpiry(folder.Commit(unchanged), authority);
     }
 
