@@ -3,6 +3,7 @@ using KvStore.Grpc;
 using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Mvcc;
+using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
@@ -30,7 +31,14 @@ public sealed class DamagedPageTests
     public async Task Key_ThatNoMemberCanRead_EndsTheReadAfterTheKeysBeforeIt()
     {
         await using var member = await StartAsync(unreadable: "k110");
-        using var client = new KvClient(new KvClientOptions { Endpoints = [member.Endpoint] });
+        using var client = new KvClient(
+            new KvClientOptions
+            {
+                Endpoints = [member.Endpoint],
+                Time = new SkippedPauses(),
+                CallTimeout = null,
+            }
+        );
         var read = new List<string>();
 
         var reading = async () =>
