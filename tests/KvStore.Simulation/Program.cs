@@ -9,10 +9,8 @@ const string Usage = """
                                              fail too when they did less than they should
     ./build.sh simulate --seeds A..B --twice each of them twice: it must give the same transcript
     ./build.sh simulate --swarm SECONDS [N]  seeds from N, or from a random start, for so long
-    ./build.sh simulate --elections TIMES    loses the leader of three and of five members so often, by the delay between them
     ./build.sh simulate --stories DEPTH [N]  all stories of wrong directories with up to DEPTH steps; the seed N (1) sets the timing
     ./build.sh simulate --story TEXT [N]     one such story, as the search has printed it, with its transcript
-    With --raft first: clusters of consensus, log and disk only, instead of whole members.
     With --archive first: whole members with an archive, whose store loses, delays and repeats uploads.
     With --damage first: stores are damaged, too, and the members repair them.
     With --overload first: sound members get more writes than they can do.
@@ -21,12 +19,6 @@ const string Usage = """
     """;
 Func<ulong, TextWriter?, RunResult> run = NodeRun.Run;
 var report = NodeMinimums.NewReport();
-if (args is ["--raft", ..])
-{
-    run = ReplicaRun.Run;
-    report = ReplicaMinimums.NewReport();
-    args = args[1..];
-}
 if (args is ["--directories", ..])
 {
     run = ProcedureRun.RunWithWrongDirectories;
@@ -88,8 +80,6 @@ switch (args)
             ulong.MaxValue,
             TimeSpan.FromSeconds(int.Parse(seconds, CultureInfo.InvariantCulture))
         );
-    case ["--elections", var times]:
-        return Elections(int.Parse(times, CultureInfo.InvariantCulture));
     case ["--stories", var depth, .. var given] when given.Length < 2 && byte.TryParse(depth, out var steps):
         return AllStories(steps, SeedOrOne(given));
     case ["--story", var text, .. var given] when given.Length < 2 && StoryPlot.TryParse(text) is { } plot:
@@ -134,33 +124,6 @@ static int AllStories(int depth, ulong seed)
         Console.WriteLine($"\"{failed.Plot}\": {failed.Failure}");
     Console.WriteLine($"{search.Stories} stories with seed {seed}: {search.Failures.Count} failed");
     return search.Failures.Count == 0 ? 0 : 1;
-}
-
-static int Elections(int times)
-{
-    var failures = 0;
-    Console.WriteLine(
-        "members  one way     leader is   split votes   no leader: median, 99 %   first put: median, 99 %"
-    );
-    foreach (
-        var (members, loss, delay) in from members in new[] { 3, 5 }
-        from loss in Enum.GetValues<LeaderLoss>()
-        from delay in new[] { 0.2, 10, 25, 50, 100 }
-        select (members, loss, delay)
-    )
-    {
-        var oneWay = TimeSpan.FromMilliseconds(delay);
-        var figures = ElectionRun.LoseLeaders(1, members, oneWay, jitter: oneWay / 10, times, loss);
-        if (figures.Failure is not null)
-            failures++;
-        string Times(List<TimeSpan> all) =>
-            $"{ElectionFigures.Quantile(all, 0.5).TotalSeconds, 14:F2} {ElectionFigures.Quantile(all, 0.99).TotalSeconds, 5:F2} s";
-        Console.WriteLine(
-            $"{members, 7} {delay, 6} ms    {loss, -10} {100.0 * figures.SplitVotes / times, 12:F1} %  {Times(figures.WithoutLeader)}  {Times(figures.UntilPut)}  {figures.Failure}"
-        );
-    }
-
-    return failures == 0 ? 0 : 1;
 }
 
 static int Many(Func<ulong, TextWriter?, RunResult> run, SeedReport report, ulong from, ulong to, TimeSpan limit)

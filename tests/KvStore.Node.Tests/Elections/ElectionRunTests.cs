@@ -1,11 +1,6 @@
-using KvStore.Simulation;
-
 namespace KvStore.Node.Tests;
 
-/// <summary>
-/// Tests how long clients wait for a new leader. <c>./build.sh simulate --elections TIMES</c> prints these times for
-/// different network delays.
-/// </summary>
+/// <summary>Tests how long clients wait for a new leader.</summary>
 public sealed class ElectionRunTests
 {
     private static readonly TimeSpan _far = TimeSpan.FromMilliseconds(50);
@@ -19,8 +14,7 @@ public sealed class ElectionRunTests
     [InlineData(5)]
     public void LeaderCutOff_MembersFarFromEachOther_TheNextLeadsWithoutASplitVote(int members)
     {
-        var figures = ElectionRun.LoseLeaders(seed: 1, members, _far, jitter: _far / 10, times: 12, LeaderLoss.CutOff);
-        figures.Failure.Should().BeNull();
+        var figures = new ElectionRun(seed: 1, members, _far, jitter: _far / 10).LoseLeaders(12, LeaderLoss.CutOff);
         figures.WithoutLeader.Should().HaveCount(12);
         figures.SplitVotes.Should().Be(0);
         // The outage lasts for the rest of an election timeout, plus two round trips.
@@ -34,14 +28,8 @@ public sealed class ElectionRunTests
     [Fact]
     public void LeaderCutOff_RoundTripsOf50Milliseconds_APutWaitsAtMost1200()
     {
-        var figures = ElectionRun.LoseLeaders(
-            seed: 1,
-            members: 3,
-            _far / 2,
-            jitter: _far / 10,
-            times: 11,
-            LeaderLoss.CutOff
-        );
+        var run = new ElectionRun(seed: 1, members: 3, _far / 2, jitter: _far / 10);
+        var figures = run.LoseLeaders(11, LeaderLoss.CutOff);
         figures.UntilPut.Order().ElementAt(5).Should().BeLessThanOrEqualTo(TimeSpan.FromSeconds(1.2));
     }
 
@@ -81,15 +69,7 @@ public sealed class ElectionRunTests
     [Fact]
     public void LeaderEnded_MembersFarFromEachOther_TheNextLeadsWithoutASplitVote()
     {
-        var figures = ElectionRun.LoseLeaders(
-            seed: 2,
-            members: 3,
-            _far,
-            jitter: _far / 10,
-            times: 12,
-            LeaderLoss.Ended
-        );
-        figures.Failure.Should().BeNull();
+        var figures = new ElectionRun(seed: 2, members: 3, _far, jitter: _far / 10).LoseLeaders(12, LeaderLoss.Ended);
         figures.SplitVotes.Should().Be(0);
         Assert.All(figures.WithoutLeader, static time =>
             time.Should().BeGreaterThanOrEqualTo(TimeSpan.Zero).And.BeLessThanOrEqualTo(TimeSpan.FromSeconds(1.3))
@@ -99,8 +79,8 @@ public sealed class ElectionRunTests
     /// <summary>Heartbeats that are up to three intervals late must not cause an election.</summary>
     [Fact]
     public void LeaderAlive_UnderJitter_IsNotReplaced() =>
-        ElectionRun
-            .Idle(seed: 3, members: 3, _far, jitter: TimeSpan.FromMilliseconds(300), TimeSpan.FromSeconds(60))
+        new ElectionRun(seed: 3, members: 3, _far, jitter: TimeSpan.FromMilliseconds(300))
+            .Idle(TimeSpan.FromSeconds(60))
             .Should()
             .Be(0);
 }
