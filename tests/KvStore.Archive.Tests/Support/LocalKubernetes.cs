@@ -33,7 +33,7 @@ internal sealed class LocalKubernetes(TestFolder folder, params string[] endpoin
                 "--tls-private-key-file=api.key",
                 "--client-ca-file=ca.crt",
                 "--anonymous-auth=false",
-                "--service-account-key-file=api.key",
+                "--service-account-key-file=api.crt",
                 "--service-account-signing-key-file=api.key",
                 "--service-account-issuer=https://localhost",
                 .. flags,

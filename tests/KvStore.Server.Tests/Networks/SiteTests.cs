@@ -214,7 +214,7 @@ public sealed class SiteTests(ITestOutputHelper output)
               --etcd-certfile=client.crt --etcd-keyfile=client.key --advertise-address={AddressOf(
                 22
             )} --endpoint-reconciler-type=none --anonymous-auth=false \
-              --tls-cert-file=m22.crt --tls-private-key-file=m22.key --client-ca-file=ca.crt --service-account-key-file=m22.key \
+              --tls-cert-file=m22.crt --tls-private-key-file=m22.key --client-ca-file=ca.crt --service-account-key-file=m22.crt \
               --service-account-signing-key-file=m22.key --service-account-issuer=https://localhost --service-cluster-ip-range=192.168.0.0/24
             """
         );

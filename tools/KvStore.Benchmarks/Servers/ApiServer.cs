@@ -35,7 +35,7 @@ internal sealed class ApiServer : IDisposable
                 $"--tls-private-key-file={key}",
                 $"--client-ca-file={ca}",
                 "--anonymous-auth=false",
-                $"--service-account-key-file={key}",
+                $"--service-account-key-file={certificate}",
                 $"--service-account-signing-key-file={key}",
                 "--service-account-issuer=https://localhost",
                 // Otherwise its cache answers all pages of a list, and the store is not measured.

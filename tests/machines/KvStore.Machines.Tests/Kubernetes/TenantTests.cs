@@ -156,7 +156,7 @@ public sealed class TenantTests : IDisposable
             OTHER_FLAGS=(
               --bind-address=127.0.0.1 --advertise-address=127.0.0.1 --secure-port={tenant.Port} --endpoint-reconciler-type=none
               --tls-cert-file=../api.crt --tls-private-key-file=../api.key --client-ca-file=../ca.crt --anonymous-auth=false
-              --service-account-key-file=../api.key --service-account-signing-key-file=../api.key
+              --service-account-key-file=../api.crt --service-account-signing-key-file=../api.key
               --service-account-issuer=https://localhost
             )
             exec {Block("api-server")}
