@@ -1,7 +1,9 @@
 using System.Text.Json.Nodes;
 using Grpc.Core;
+using KvStore.Client;
 using KvStore.Protocol.Conditions;
 using KvStore.Testing;
+using Microsoft.Extensions.Time.Testing;
 
 namespace KvStore.Ctl.Tests;
 
@@ -83,8 +85,10 @@ public sealed class MemberStatesTests
     {
         var conditions = new MemberConditions();
         await using var cluster = await StubCluster.StartAsync(server: null, conditions);
-        cluster.OnHash = () =>
+        cluster.OnCall = method =>
         {
+            if (method != "HashKV")
+                return;
             conditions.StoreDamage = "a block has a wrong checksum";
             throw new RpcException(new Status(StatusCode.DeadlineExceeded, "context deadline exceeded"));
         };
@@ -92,6 +96,29 @@ public sealed class MemberStatesTests
         var doctor = await Consultation.AtAsync(cluster.LeaderEndpoint, Ignored);
 
         doctor.Names.Should().Contain("StoreDamaged");
+    }
+
+    [Fact]
+    public async Task Member_ThatHasReturnedSinceAPollLongAgo_IsFoundByTheNextPoll()
+    {
+        await using var cluster = await StubCluster.StartAsync(server: null, new());
+        var refusals = 0;
+        cluster.OnCall = method =>
+        {
+            if (method == "Status" && Interlocked.Increment(ref refusals) <= 2)
+                throw new RpcException(new Status(StatusCode.Internal, "not now"));
+        };
+        var time = new FakeTimeProvider();
+        var options = new KvClientOptions { Endpoints = [], CallTimeout = Timeouts.Longer };
+        using var visit = new MemberVisit(cluster.SubjectEndpoint, options, time);
+        await visit.PollAsync(top: null, TestContext.Current.CancellationToken);
+        await Until.TrueAsync("the failure of the retry", () => Task.FromResult(Volatile.Read(ref refusals) == 2));
+        visit.Reading.Id.Should().BeNull();
+
+        time.Advance(TimeSpan.FromHours(1));
+        await visit.PollAsync(top: null, TestContext.Current.CancellationToken);
+
+        visit.Reading.Id.Should().Be(2);
     }
 
     [Fact]

@@ -35,8 +35,8 @@ internal sealed class StubCluster : IAsyncDisposable
     /// <summary>Runs after m2 has refused a read as a learner.</summary>
     public Action? OnReadRefused { get; set; }
 
-    /// <summary>Runs when m2 is asked for a hash, and may throw the call's error.</summary>
-    public Action? OnHash { get; set; }
+    /// <summary>Gets the method of each call that m2 would answer, and may throw an error instead.</summary>
+    public Action<string>? OnCall { get; set; }
 
     public string LeaderEndpoint => _members[0].ClientURLs[0];
 
@@ -103,8 +103,8 @@ internal sealed class StubCluster : IAsyncDisposable
 
         if (server is "failing" or "leaderless" && isRead)
             throw new RpcException(new Status(StatusCode.Internal, "the read has failed"));
-        if (id == Subject && method == "HashKV")
-            OnHash?.Invoke();
+        if (id == Subject)
+            OnCall?.Invoke(method);
         return method switch
         {
             "Status" => new StatusResponse

@@ -25,10 +25,14 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
     /// </summary>
     private static readonly TimeSpan _lateStatus = TimeSpan.FromMilliseconds(500);
 
+    /// <summary>A retry's failure no longer counts this long after its timeout: the member may be back.</summary>
+    private static readonly TimeSpan _retryAgeMax = TimeSpan.FromSeconds(5);
+
     private static readonly RangeRequest _anyRead = new() { Key = ByteString.CopyFromUtf8("health"), CountOnly = true };
 
     /// <summary>The poll that runs in the background while the address does not answer.</summary>
     private Task<MemberReading>? _retry;
+    private long _retryBegan;
 
     public KvClient Client { get; } = new(options with { Endpoints = [endpoint], FailsFast = true });
 
@@ -68,6 +72,8 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
     /// </summary>
     public async Task PollAsync(TopRequest? top, CancellationToken stopping)
     {
+        if (time.GetElapsedTime(_retryBegan) - _retryAgeMax > options.CallTimeout)
+            _retry = null;
         if (_retry is { IsCompleted: false })
             return;
         // The status from a successful retry is too old to compare with the other members' statuses.
@@ -75,6 +81,7 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
             _retry is not null && await _retry is { Id: null } failed ? failed : await ReadAsync(top, stopping);
         stopping.ThrowIfCancellationRequested();
         Reading = reading;
+        _retryBegan = time.GetTimestamp();
         _retry = reading.Id is null ? ReadAsync(top, CancellationToken.None) : null;
     }
 
