@@ -46,6 +46,7 @@ internal sealed class ElectionRun
         var figures = new ElectionFigures();
         for (var i = 0; i < times; i++)
             LoseLeader(loss, figures);
+        MustAllRun();
         return figures;
     }
 
@@ -55,8 +56,11 @@ internal sealed class ElectionRun
         UntilAllFollow();
         var before = TermsWith(TraceKind.BecameCandidate);
         _cluster.Run(span);
+        MustAllRun();
         return TermsWith(TraceKind.BecameCandidate) - before;
     }
+
+    private void MustAllRun() => _cluster.Members.Should().OnlyContain(static member => member.EndedBecause == null);
 
     private TimeSpan LaneDelay(string lane) =>
         lane == "log"

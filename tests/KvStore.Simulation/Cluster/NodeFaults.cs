@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// The faults that apply only to simulations of complete nodes, not of Raft alone. As in
-/// <see cref="KvStore.Simulation.FaultPlan"/>, the seed turns each kind of fault on or off independently.
+/// The faults of a <see cref="NodeRun"/> beyond its <see cref="KvStore.Simulation.FaultPlan"/>. As in that plan, the
+/// seed turns each kind of fault on or off independently.
 /// </summary>
 internal sealed record NodeFaults
 {
