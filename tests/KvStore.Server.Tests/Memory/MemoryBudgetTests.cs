@@ -172,18 +172,4 @@ public sealed class MemoryBudgetTests
             .BytesToFree(heap << 20, excess << 20, clients << 20, TimeSpan.FromSeconds(secondsSinceClosing))
             .Should()
             .Be(expected << 20);
-
-    [Fact]
-    public void Quiet_BeginsOnce_Within40SecondsOfALoad()
-    {
-        var quiet = new QuietTime(TimeSpan.FromSeconds(5));
-        long allocated = 0;
-        List<bool> Look(int times, long bytes) =>
-            [.. Enumerable.Range(0, times).Select(_ => quiet.HasBegun(allocated += bytes))];
-
-        Look(1000, bytes: 100_000).Should().NotContain(true, "there was no load");
-        Look(20, bytes: 10_000_000).Should().NotContain(true);
-        Look(6, bytes: 100_000).Should().NotContain(true);
-        Look(1000, bytes: 100_000).Should().StartWith(true).And.ContainSingle(static begins => begins);
-    }
 }

@@ -38,7 +38,7 @@ internal sealed class MemoryTrimmer(ConnectionLimit clients, MemberMemory memory
         while (await timer.WaitForNextTickAsync(stopping))
         {
             ShrinkCache();
-            if (_quiet.HasBegun(GC.GetTotalAllocatedBytes()))
+            if (_quiet.HasBegun(GC.GetTotalAllocatedBytes(), Environment.CpuUsage.TotalTime))
             {
                 memory.Cache.Clear();
                 await TrimAsync("freed memory after a load", stopping);

@@ -1,6 +1,12 @@
 namespace KvStore.Server;
 
-/// <summary>Detects from the allocation rate that a member has become idle, once after each load.</summary>
+/// <summary>
+/// Detects from its allocations and its processor time that a member has become idle, once after each load.
+/// </summary>
+/// <remarks>
+/// The allocations alone do not tell. When the collector retires a heap, .NET 10's count of allocated bytes stands
+/// still until the other heaps have made up for it (dotnet/runtime#131069), which can take minutes of a full load.
+/// </remarks>
 /// <param name="interval">The time between two calls.</param>
 internal sealed class QuietTime(TimeSpan interval)
 {
@@ -9,6 +15,9 @@ internal sealed class QuietTime(TimeSpan interval)
     /// </summary>
     private const long QuietBytesPerSecond = 256 << 10;
 
+    /// <summary>The share of one processor that counts as idle. Those fifty calls take about a third of it.</summary>
+    private const double QuietProcessorShare = 0.1;
+
     /// <summary>A smaller load leaves too little garbage to be worth a collection.</summary>
     private const long LoadBytesMin = 16 << 20;
 
@@ -16,16 +25,21 @@ internal sealed class QuietTime(TimeSpan interval)
     private static readonly TimeSpan _quietMin = TimeSpan.FromSeconds(35);
 
     private long _allocated;
+    private TimeSpan _processorTime;
     private long _loadBytes;
     private TimeSpan _quiet;
 
-    public bool HasBegun(long allocatedBytes)
+    /// <summary>Both arguments are totals since the start of the process.</summary>
+    public bool HasBegun(long allocatedBytes, TimeSpan processorTime)
     {
         var bytes = allocatedBytes - _allocated;
+        var isComputing = processorTime - _processorTime > interval * QuietProcessorShare;
         _allocated = allocatedBytes;
-        if (bytes > QuietBytesPerSecond * interval.TotalSeconds)
+        _processorTime = processorTime;
+        if (isComputing || bytes > QuietBytesPerSecond * interval.TotalSeconds)
         {
-            _loadBytes += bytes;
+            // If the count stands still, the size of the load is unknown.
+            _loadBytes += bytes > 0 ? bytes : LoadBytesMin;
             _quiet = TimeSpan.Zero;
         }
         else
