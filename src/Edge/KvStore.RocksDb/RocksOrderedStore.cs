@@ -59,6 +59,7 @@ public sealed class RocksOrderedStore : IOrderedStore
     private FamilySizes _sizes;
     private LargeValues _large;
     private long _bytesSinceResize;
+    private int _pieceBytes = TablePacing.LargePieceBytes;
     private bool _isMerging;
     private bool _isClosed;
 
@@ -470,6 +471,7 @@ public sealed class RocksOrderedStore : IOrderedStore
             return;
         _bytesSinceResize = 0;
         BeginMerging();
+        AdaptPacing();
         var fileBytes = _database.Total("rocksdb.live-sst-files-size\0"u8);
         _options.SharedCache?.GrowFor(fileBytes);
         var wanted = TableSizes.For(fileBytes, _options);
@@ -481,6 +483,15 @@ public sealed class RocksOrderedStore : IOrderedStore
             return;
         _sizes = _sizes with { Tables = wanted, Waiting = waiting };
         _sizes.ApplyTo(_database);
+    }
+
+    private void AdaptPacing()
+    {
+        var wanted = _options.Pacing?.PieceBytes ?? _pieceBytes;
+        if (wanted == _pieceBytes)
+            return;
+        _pieceBytes = wanted;
+        _database.SetOptions(TablePacing.Options(wanted));
     }
 
     private void BeginMerging()

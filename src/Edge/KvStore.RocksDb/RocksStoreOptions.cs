@@ -119,6 +119,9 @@ public sealed record RocksStoreOptions
     /// </summary>
     public Action<StorageException>? ReadFailed { get; init; }
 
+    /// <summary>Null if the log is not on the store's volume. Flushes and merges then keep large pieces.</summary>
+    public TablePacing? Pacing { get; init; }
+
     /// <summary>Called after each read of <see cref="IOrderedStore.TryGetMany"/> from the disk. Any thread.</summary>
     public Action? ListReadDisk { get; init; }
 

@@ -41,18 +41,35 @@ public sealed class StoreBacklogTests
         (await MetricAsync(Stalls)).Should().Be(stalled);
     }
 
-    /// <summary>Small pieces, one at a time, would leave most of a far disk's throughput unused.</summary>
-    [Fact]
-    public async Task Member_MovesTablesInLargePieces()
+    /// <summary>
+    /// Small pieces, one at a time, would leave most of a far volume's throughput unused. The syncs of a log with its
+    /// own directory do not tell how far the store's volume is.
+    /// </summary>
+    [Theory]
+    [InlineData(false, 256 << 10)]
+    [InlineData(true, 1 << 20)]
+    public async Task Member_MovesTablesInSmallPieces_OnlyBesideItsQuickLog(bool hasLogApart, int pieceBytes)
     {
+        const string Syncs = "etcd_disk_wal_fsync_duration_seconds";
         using var folder = new TestFolder();
-        using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"));
+        string[] flags = hasLogApart ? ["--wal-dir", folder.Combine("log")] : [];
+        using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"), flags);
         member.Start();
         await member.UntilReadyAsync();
-        await member.TerminateAsync();
+        using var channel = new GrpcChannel("http://" + member.Endpoint);
+        using var http = new HttpClient { Timeout = Timeouts.Shortest };
 
-        var file = Directory.GetFiles(folder.Path, "OPTIONS-*", SearchOption.AllDirectories)[0];
-        var options = File.ReadLines(file).Select(static line => line.Trim());
-        options.Should().Contain(["writable_file_max_buffer_size=1048576", "compaction_readahead_size=2097152"]);
+        for (var put = 0; put < 300; put++)
+            await channel.PutAsync("key", new string('v', 20_000));
+
+        var metrics = await MetricsPage.ReadAsync(http, member);
+        var slowSyncs = metrics[$"{Syncs}_count"] - metrics[$"{Syncs}_bucket{{le=\"0.004\"}}"];
+        Assert.SkipWhen(slowSyncs > 96, "this machine's disk is too slow for small pieces");
+        await member.TerminateAsync();
+        var files = Directory.GetFiles(folder.Path, "OPTIONS-*", SearchOption.AllDirectories);
+        var options = File.ReadLines(files.Max(StringComparer.Ordinal)!).Select(static line => line.Trim());
+        options
+            .Should()
+            .Contain([$"writable_file_max_buffer_size={pieceBytes}", $"compaction_readahead_size={2 * pieceBytes}"]);
     }
 }

@@ -19,8 +19,13 @@ internal static class NodeSetup
         var logger = parts.Logger;
         var metrics = parts.Metrics;
         var takeover = given.Takeover;
+        var pacing = options.WalDirectory is null ? new TablePacing() : null;
         var measuredFiles = new OsFileSystem(
-            metrics.OnSynced,
+            took =>
+            {
+                metrics.OnSynced(took);
+                pacing?.OnLogSynced(took);
+            },
             waitsForDisk: !options.UnsafeNoSync,
             metrics.OnFileWritten
         );
@@ -31,6 +36,7 @@ internal static class NodeSetup
             Stores = new RocksOrderedStoreProvider(
                 parts.Store with
                 {
+                    Pacing = pacing,
                     Written = metrics.OnStoreWritten,
                     Flushed = metrics.OnStoreFlushed,
                     Merged = merge =>

@@ -105,6 +105,18 @@ internal sealed unsafe class DatabaseHandle : RocksHandle
         ErrorString.ThrowIfSet(error);
     }
 
+    /// <summary>Changes options of the whole database. An older library cannot, and keeps those that it has.</summary>
+    public void SetOptions((string Name, string Value)[] options)
+    {
+        if (!RocksLibrary.Has(nameof(RocksDbNative.rocksdb_set_db_options)))
+            return;
+        nint error = 0;
+        string[] names = [.. options.Select(static option => option.Name)];
+        string[] values = [.. options.Select(static option => option.Value)];
+        RocksDbNative.rocksdb_set_db_options(this, options.Length, names, values, ref error);
+        ErrorString.ThrowIfSet(error);
+    }
+
     /// <summary>Flushes all families at the same batch.</summary>
     public void Flush()
     {

@@ -31,13 +31,6 @@ internal sealed class OpenOptions : IDisposable
     private const string Uncaching = "uncache_aggressiveness=10000";
 
     /// <summary>
-    /// Awaits each mebibyte of a table, so that a sync of the log does not wait behind the whole table (ADR 0079).
-    /// RocksDB looks for a due piece only when it empties its buffer, which holds up to a mebibyte
-    /// (writable_file_writer.cc). So the threshold must be lower than that, or a piece would have two buffers.
-    /// </summary>
-    private const string Pacing = "strict_bytes_per_sync=true;bytes_per_sync=524288";
-
-    /// <summary>
     /// Each flush adds about 400 bytes to the manifest, which every start and backup replays. At this size, RocksDB
     /// begins a new manifest with only the live files; its default is 1 GiB. RocksDB 11 raises the limit to six times
     /// the size of a new manifest (max_manifest_space_amp_pct), so a large store does not rewrite it at each flush.
@@ -126,7 +119,8 @@ internal sealed class OpenOptions : IDisposable
         var threads = $"max_background_flushes={from.WriteBuffersMax - 1};max_background_compactions={from.MergesMax}";
         // Without these checks, RocksDB opens a store whose table files it cannot load. Reads still verify checksums.
         var checks = from.AllowsMissingFiles ? "paranoid_checks=false;" : "";
-        return CopyWith(options, $"{checks}{InsertHints};{Uncaching};{Pacing};{ManifestLimit};{threads};{settings}");
+        var pacing = Text(TablePacing.Options(TablePacing.LargePieceBytes));
+        return CopyWith(options, $"{checks}{InsertHints};{Uncaching};{pacing};{ManifestLimit};{threads};{settings}");
     }
 
     private static unsafe OptionsHandle CopyWith(OptionsHandle defaults, string settings)

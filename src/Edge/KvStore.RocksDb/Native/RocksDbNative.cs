@@ -117,6 +117,15 @@ internal static unsafe partial class RocksDbNative
     );
 
     [LibraryImport(Library, StringMarshalling = StringMarshalling.Utf8)]
+    internal static partial void rocksdb_set_db_options(
+        DatabaseHandle db,
+        int count,
+        [In] string[] keys,
+        [In] string[] values,
+        ref nint errptr
+    );
+
+    [LibraryImport(Library, StringMarshalling = StringMarshalling.Utf8)]
     internal static partial void rocksdb_set_options_cf(
         DatabaseHandle database,
         nint column_family,
