@@ -1,24 +1,62 @@
+using System.Globalization;
+using KvStore.Testing;
+
 namespace KvStore.Platform.Linux.Tests;
 
-public sealed class PageCacheTests
+/// <summary>Only a read waits for a page. So the bytes that a loading reads show what it has waited for.</summary>
+public sealed class PageCacheTests : IDisposable
 {
-    /// <summary>Each row has the pages of a piece, with 1 for those that are cached.</summary>
-    [Theory]
-    [InlineData("0000", false, 3)]
-    [InlineData("1111", false, 3)]
-    [InlineData("0011", false, 1)]
-    [InlineData("1001011", false, 4)]
-    [InlineData("010101010101010101010101", false, 22)]
-    [InlineData("01010101010101010101010101", true, 25)]
-    [InlineData("000000000000000000000000011", false, 24)]
-    public void Piece_IsAwaitedAtItsLastMissingPage_AndReadWholeIfItHasManyGaps(
-        string pages,
-        bool startsAfresh,
-        int awaitedPage
-    )
-    {
-        var cached = pages.Select(static page => (byte)(page - '0')).ToArray();
+    private const int FileBytes = 512 << 10;
 
-        PageCache.PlanLoading(cached).Should().Be(new PieceLoading(startsAfresh, awaitedPage));
+    private readonly TestFolder _folder = new();
+    private readonly string _path;
+
+    public PageCacheTests()
+    {
+        _path = _folder.Combine("table");
+        using var file = File.Create(_path);
+        file.Write(new byte[FileBytes]);
+        file.Flush(flushToDisk: true);
+    }
+
+    public void Dispose() => _folder.Dispose();
+
+    [Fact]
+    public void Piece_WhoseLastPageIsCached_IsAwaitedWhole()
+    {
+        PageCache.Evict(_path);
+        var before = PageCache.ReadsOfThread();
+        using (var file = File.OpenHandle(_path, options: FileOptions.RandomAccess))
+            RandomAccess.Read(file, new byte[1], FileBytes - 1);
+        var fetchedBytes = (PageCache.ReadsOfThread().Blocks - before.Blocks) * 512;
+        Assert.SkipUnless(fetchedBytes is > 0 and < FileBytes / 2, "this file system caches no single pages");
+
+        BytesThatLoadingReads().Should().BeGreaterThanOrEqualTo(FileBytes);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Piece_WithoutGaps_IsNotRead(bool isEvicted)
+    {
+        if (isEvicted)
+            PageCache.Evict(_path);
+
+        BytesThatLoadingReads().Should().BeLessThan(FileBytes / 2);
+    }
+
+    private static long BytesReadByThread()
+    {
+        const string Counters = "/proc/thread-self/io";
+        Assert.SkipUnless(File.Exists(Counters), "this system counts no reads");
+        var line = File.ReadLines(Counters).First(static line => line.StartsWith("rchar:", StringComparison.Ordinal));
+        return long.Parse(line["rchar:".Length..], CultureInfo.InvariantCulture);
+    }
+
+    private long BytesThatLoadingReads()
+    {
+        var before = BytesReadByThread();
+        PageCache.Load(_path, FileBytes, CancellationToken.None);
+        return BytesReadByThread() - before;
     }
 }

@@ -23,10 +23,6 @@ internal static class Libc
     public const int LockNonBlocking = 4;
     public const int LockRelease = 8;
 
-    public const int ProtectNone = 0;
-    public const int MapShared = 1;
-    public const nint MapFailed = -1;
-
     public const int AdviseRandom = 1;
     public const int AdviseWillNeed = 3;
     public const int AdviseDontNeed = 4;
@@ -73,15 +69,6 @@ internal static class Libc
 
     [DllImport("libc", EntryPoint = "posix_fadvise")]
     public static extern int FileAdvise(SafeFileHandle file, long offset, long length, int advice);
-
-    [DllImport("libc", EntryPoint = "mmap")]
-    public static extern nint Map(nint address, nint bytes, int protection, int flags, SafeFileHandle file, long at);
-
-    [DllImport("libc", EntryPoint = "munmap")]
-    public static extern int Unmap(nint address, nint bytes);
-
-    [DllImport("libc", EntryPoint = "mincore")]
-    public static extern int InCore(nint address, nint bytes, ref byte pages);
 
     [DllImport("libc", EntryPoint = "getrusage")]
     public static extern int GetUsage(int who, ref nint usage);

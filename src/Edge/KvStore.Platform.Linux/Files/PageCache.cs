@@ -16,10 +16,8 @@ public static class PageCache
     /// <summary>Linux may cut longer advice down to the disk's read-ahead, which has this size by default.</summary>
     private const int AdviceBytes = 128 << 10;
 
-    /// <summary>
-    /// Each gap between cached pages takes a request of its own. At 3,000 IOPS, this many take as long as a piece.
-    /// </summary>
-    private const int GapsMax = 12;
+    /// <summary>The unit of <see cref="ThreadReads.Blocks"/>.</summary>
+    private const int BlockBytes = 512;
 
     /// <summary>The calling thread's counters. They stay zero if the system has none.</summary>
     public static ThreadReads ReadsOfThread()
@@ -59,71 +57,38 @@ public static class PageCache
     }
 
     /// <summary>
-    /// Brings the first bytes of a file into the cache, in order. Unlike a read, this copies nothing, and does not mark
-    /// the pages as used, which would add them to the working set of a container. Only for Linux.
+    /// Brings the first bytes of a file into the cache, in order. It reads only the pieces that are partly cached,
+    /// because a read marks pages as used, which adds them to the working set of a container. Only for Linux.
     /// </summary>
     public static void Load(string path, long bytes, CancellationToken stop)
     {
         using var file = File.OpenHandle(path, share: FileShare.ReadWrite | FileShare.Delete);
         // The system's own read-ahead may be many times as large as a piece.
         _ = Libc.FileAdvise(file, offset: 0, length: 0, Libc.AdviseRandom);
+        var buffer = new byte[64 << 10];
         for (var start = 0L; start < bytes; start += PieceBytes)
         {
             stop.ThrowIfCancellationRequested();
-            LoadPiece(file, start, (int)Math.Min(PieceBytes, bytes - start));
+            LoadPiece(file, start, end: Math.Min(start + PieceBytes, bytes), buffer);
         }
     }
 
-    /// <summary>Decides how to load a piece, from what mincore(2) says about each of its pages.</summary>
-    internal static PieceLoading PlanLoading(ReadOnlySpan<byte> pages)
+    /// <remarks>
+    /// Advice only starts the reads, so a read of the last byte waits for them. In a piece with gaps, that byte may be
+    /// cached. The requests for the gaps of many pieces would then fill the disk's queue, so such a piece is read
+    /// whole. mincore(2) would show the gaps, but systemd's filter @system-service ends a process that calls it.
+    /// </remarks>
+    private static void LoadPiece(SafeFileHandle file, long start, long end, Span<byte> buffer)
     {
-        var gaps = 0;
-        var lastMissing = -1;
-        for (var page = 0; page < pages.Length; page++)
-        {
-            var isCached = (pages[page] & 1) != 0;
-            if (isCached)
-                continue;
-            if (page == 0 || lastMissing < page - 1)
-                gaps++;
-            lastMissing = page;
-        }
-
-        var startsAfresh = gaps > GapsMax;
-        return new PieceLoading(startsAfresh, AwaitedPage: startsAfresh || gaps == 0 ? pages.Length - 1 : lastMissing);
-    }
-
-    private static void LoadPiece(SafeFileHandle file, long start, int bytes)
-    {
-        var pageBytes = Environment.SystemPageSize;
-        Span<byte> pages = stackalloc byte[(bytes + pageBytes - 1) / pageBytes];
-        FindCachedPages(file, start, bytes, pages);
-        var plan = PlanLoading(pages);
-        if (plan.StartsAfresh)
-            _ = Libc.FileAdvise(file, start, bytes, Libc.AdviseDontNeed);
-        for (var done = 0; done < bytes; done += AdviceBytes)
-            _ = Libc.FileAdvise(file, start + done, Math.Min(AdviceBytes, bytes - done), Libc.AdviseWillNeed);
-        // Advice only starts the reads. This call waits for the last of them.
-        RandomAccess.Read(file, stackalloc byte[1], start + ((long)plan.AwaitedPage * pageBytes));
-    }
-
-    /// <summary>If the system cannot tell, all pages count as missing.</summary>
-    private static void FindCachedPages(SafeFileHandle file, long start, int bytes, Span<byte> pages)
-    {
-        var mapping = Libc.Map(address: 0, bytes, Libc.ProtectNone, Libc.MapShared, file, start);
-        if (mapping == Libc.MapFailed)
-            return;
-        _ = Libc.InCore(mapping, bytes, ref MemoryMarshal.GetReference(pages));
-        _ = Libc.Unmap(mapping, bytes);
+        var blocksBefore = ReadsOfThread().Blocks;
+        for (var offset = start; offset < end; offset += AdviceBytes)
+            _ = Libc.FileAdvise(file, offset, Math.Min(AdviceBytes, end - offset), Libc.AdviseWillNeed);
+        var missingBytes = (ReadsOfThread().Blocks - blocksBefore) * BlockBytes;
+        var hasGaps = missingBytes > 0 && missingBytes < end - start;
+        for (var offset = hasGaps ? start : end - 1; offset < end; offset += buffer.Length)
+            RandomAccess.Read(file, buffer[..(int)Math.Min(buffer.Length, end - offset)], offset);
     }
 }
-
-/// <summary>How a piece of a file gets into the page cache.</summary>
-/// <param name="StartsAfresh">
-/// Whether its cached pages are dropped first, so that a few large requests replace many small ones.
-/// </param>
-/// <param name="AwaitedPage">The page that arrives last. A wait for a cached page would not pace the loading.</param>
-internal readonly record struct PieceLoading(bool StartsAfresh, int AwaitedPage);
 
 /// <summary>How many blocks a thread has read, and how often it has given up its processor to wait.</summary>
 public readonly record struct ThreadReads(long Blocks, long Waits)
