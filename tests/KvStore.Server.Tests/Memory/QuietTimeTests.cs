@@ -25,10 +25,12 @@ public sealed class QuietTimeTests
     }
 
     [Fact]
-    public void Load_ThatTheCountOfAllocationsHasMissed_IsFollowedByAQuiet()
+    public void Collection_OfAQuietTime_CausesNoOther()
     {
-        Look(2, bytes: 0, processorShare: 0.5).Should().NotContain(true);
-        Look(1000, bytes: 0).Should().ContainSingle(static begins => begins);
+        Look(2, bytes: 10_000_000).Should().NotContain(true);
+        Look(7, bytes: 0).Should().EndWith(true);
+        Look(1, bytes: 0, processorShare: 0.5).Should().NotContain(true);
+        Look(1000, bytes: 0).Should().NotContain(true);
     }
 
     private List<bool> Look(int times, long bytes, double processorShare = 0.02)

@@ -38,8 +38,7 @@ internal sealed class QuietTime(TimeSpan interval)
         _processorTime = processorTime;
         if (isComputing || bytes > QuietBytesPerSecond * interval.TotalSeconds)
         {
-            // If the count stands still, the size of the load is unknown.
-            _loadBytes += bytes > 0 ? bytes : LoadBytesMin;
+            _loadBytes += bytes;
             _quiet = TimeSpan.Zero;
         }
         else
