@@ -68,7 +68,7 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
     /// <summary>
     /// Asks only for the status, the members and, if <paramref name="top"/> is given, that report. These calls need no
     /// quorum, and are cheap enough to repeat. After a failure, the failure stays while a retry runs in the background,
-    /// so that a member that is down does not delay each round.
+    /// so that a member that is down does not delay rounds that follow each other within the call timeout.
     /// </summary>
     public async Task PollAsync(TopRequest? top, CancellationToken stopping)
     {
