@@ -3,7 +3,6 @@ using Grpc.Core;
 using KvStore.Client;
 using KvStore.Protocol.Conditions;
 using KvStore.Testing;
-using Microsoft.Extensions.Time.Testing;
 
 namespace KvStore.Ctl.Tests;
 
@@ -87,10 +86,11 @@ public sealed class MemberStatesTests
         await using var cluster = await StubCluster.StartAsync(server: null, conditions);
         cluster.OnCall = method =>
         {
-            if (method != "HashKV")
-                return;
-            conditions.StoreDamage = "a block has a wrong checksum";
-            throw new RpcException(new Status(StatusCode.DeadlineExceeded, "context deadline exceeded"));
+            if (method == "HashKV")
+            {
+                conditions.StoreDamage = "a block has a wrong checksum";
+                throw new RpcException(new Status(StatusCode.DeadlineExceeded, "context deadline exceeded"));
+            }
         };
 
         var doctor = await Consultation.AtAsync(cluster.LeaderEndpoint, Ignored);
