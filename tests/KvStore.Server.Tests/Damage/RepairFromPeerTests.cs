@@ -160,6 +160,10 @@ public sealed class RepairFromPeerTests
         await Until.TrueAsync(async () =>
             (await MetricsOfAsync(sound)).Split("\nkvstore_peer_data_differs{").Length == 3
         );
+        // A restored member without a store knows its peers only by the history ID, which may come some ticks after
+        // the first comparison.
+        foreach (var member in cluster.Members)
+            await member.UntilLoggedAsync("the cluster's history has an ID");
         foreach (var member in cluster.Members)
             await member.KillAsync();
         await File.WriteAllTextAsync(

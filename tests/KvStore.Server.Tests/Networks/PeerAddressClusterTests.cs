@@ -99,11 +99,10 @@ public sealed class PeerAddressClusterTests
         using var closed = third.With($"--listen-peer-urls=http://127.0.0.1:{FreePorts.Take(1)[0]}");
         closed.Start();
         await closed.UntilReadyAsync();
-        var result = await CheckAsync();
+        // A member is ready once it has reached the leader, and may connect to the other follower later.
+        var warning = $"warning: m3: m1, m2 cannot connect to its peer URL http://127.0.0.1:{third.PeerPort}";
+        var result = await Until.ResultAsync(CheckAsync, run => run.Output.Contains(warning, StringComparison.Ordinal));
         result.ExitCode.Should().Be(0, result.ToString());
-        result
-            .Output.Should()
-            .Contain($"warning: m3: m1, m2 cannot connect to its peer URL http://127.0.0.1:{third.PeerPort}");
     }
 
     [Fact]
