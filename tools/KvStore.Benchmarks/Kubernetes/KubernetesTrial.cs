@@ -3,7 +3,10 @@ using KvStore.Load;
 
 namespace KvStore.Benchmarks;
 
-/// <summary>One run of the Kubernetes load on a fresh cluster of three members with mutual TLS.</summary>
+/// <summary>
+/// One run of the Kubernetes load on a fresh cluster of three members with mutual TLS. The stores are not locked in the
+/// page cache, because a member must also carry the load while its lists read from the disk.
+/// </summary>
 /// <param name="Side">Whose cluster it was.</param>
 /// <param name="Nodes">The size.</param>
 /// <param name="Result">Null if the run broke off.</param>
@@ -59,7 +62,6 @@ internal sealed record KubernetesTrial(
             further: ServerProgram.Of(program).KubeadmFlags,
             usesTls: true
         );
-        cluster.PinFiles();
         using var channels = new Channels(cluster, connections: Members * (1 + KubernetesModel.Resources), Members);
         var sets = channels.All.Chunk(Members).ToArray();
         await using var probe = new SyncProbe(await cluster.DiskAsync());
