@@ -45,9 +45,44 @@ public sealed class TablePacingTests : IDisposable
             var batch = new StoreBatch();
             batch.Put([1], new byte[128 << 10]);
             store.Write(batch);
-            var latest = Directory.GetFiles(directory, "OPTIONS-*").Max(StringComparer.Ordinal)!;
-            return File.ReadAllLines(latest).Select(static line => line.Trim());
+            return LatestOptions(directory);
         }
+    }
+
+    [Fact]
+    public void Merge_OfAQuietStore_FollowsThePacing()
+    {
+        var directory = _scratch.NewPath();
+        using var store = RocksOrderedStore.Open(directory, new RocksStoreOptions { Pacing = _pacing });
+
+        Sync(quick: 128);
+        store.Merge();
+        LatestOptions(directory).Should().Contain($"writable_file_max_buffer_size={Small}");
+        Sync(quick: 0);
+        store.Merge();
+        LatestOptions(directory).Should().Contain($"writable_file_max_buffer_size={Large}");
+    }
+
+    [Fact]
+    public void Merge_OnAFullDisk_WritesNoOptions()
+    {
+        var directory = _scratch.NewPath();
+        var isFull = false;
+        var options = new RocksStoreOptions { Pacing = _pacing, FreeBytes = _ => isFull ? 0 : long.MaxValue };
+        using var store = RocksOrderedStore.Open(directory, options);
+        Sync(quick: 128);
+        isFull = true;
+
+        var merge = store.Merge;
+
+        merge.Should().Throw<StorageException>().Which.Failure.Should().Be(StorageFailure.NoSpace);
+        LatestOptions(directory).Should().Contain($"writable_file_max_buffer_size={Large}");
+    }
+
+    private static IEnumerable<string> LatestOptions(string directory)
+    {
+        var latest = Directory.GetFiles(directory, "OPTIONS-*").Max(StringComparer.Ordinal)!;
+        return File.ReadAllLines(latest).Select(static line => line.Trim());
     }
 
     private void Sync(int quick)

@@ -51,6 +51,9 @@ public sealed class RocksOrderedStore : IOrderedStore
     /// <summary>Held during a merge or a cleaning.</summary>
     private readonly Lock _merge = new();
 
+    /// <summary>Guards <see cref="_pieceBytes"/>, which the writer and a merge both change.</summary>
+    private readonly Lock _pacing = new();
+
     // These three are null in the unified layout.
     private readonly SplitFamilies? _split;
     private readonly ValueCleaner? _cleaner;
@@ -409,6 +412,9 @@ public sealed class RocksOrderedStore : IOrderedStore
     {
         // A merge begins with a flush, and RocksDB refuses all writes after a failed flush.
         RequireInodes(bytes: 0, "merge");
+        // A quiet store may have chosen its pieces long ago. A change writes a file, which a full disk would refuse.
+        if (_options.FreeBytes(_directory) > _options.LogReserveBytes)
+            AdaptPacing();
         _cleaner?.CleanAll(_closing.Token);
         // The old files stay until the new ones are written.
         var tablesBytes = BytesOf(_database.Tables);
@@ -487,11 +493,14 @@ public sealed class RocksOrderedStore : IOrderedStore
 
     private void AdaptPacing()
     {
-        var wanted = _options.Pacing?.PieceBytes ?? _pieceBytes;
-        if (wanted == _pieceBytes)
-            return;
-        _pieceBytes = wanted;
-        _database.SetOptions(TablePacing.Options(wanted));
+        lock (_pacing)
+        {
+            var wanted = _options.Pacing?.PieceBytes ?? _pieceBytes;
+            if (wanted == _pieceBytes)
+                return;
+            _pieceBytes = wanted;
+            _database.SetOptions(TablePacing.Options(wanted));
+        }
     }
 
     private void BeginMerging()
