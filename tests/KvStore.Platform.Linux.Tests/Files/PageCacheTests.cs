@@ -45,18 +45,36 @@ public sealed class PageCacheTests : IDisposable
         BytesThatLoadingReads().Should().BeLessThan(FileBytes / 2);
     }
 
-    private static long BytesReadByThread()
+    [Fact]
+    public void EachPiece_OfAColdFile_IsAwaited()
+    {
+        const int Pieces = 32;
+        using (var file = File.Create(_path))
+        {
+            file.Write(new byte[Pieces * FileBytes]);
+            file.Flush(flushToDisk: true);
+        }
+
+        PageCache.Evict(_path);
+        var readsBefore = CounterOfThread("syscr:");
+
+        PageCache.Load(_path, Pieces * FileBytes, CancellationToken.None);
+
+        CounterOfThread("syscr:").Should().BeGreaterThanOrEqualTo(readsBefore + Pieces);
+    }
+
+    private static long CounterOfThread(string label)
     {
         const string Counters = "/proc/thread-self/io";
         Assert.SkipUnless(File.Exists(Counters), "this system counts no reads");
-        var line = File.ReadLines(Counters).First(static line => line.StartsWith("rchar:", StringComparison.Ordinal));
-        return long.Parse(line["rchar:".Length..], CultureInfo.InvariantCulture);
+        var line = File.ReadLines(Counters).First(line => line.StartsWith(label, StringComparison.Ordinal));
+        return long.Parse(line[label.Length..], CultureInfo.InvariantCulture);
     }
 
     private long BytesThatLoadingReads()
     {
-        var before = BytesReadByThread();
+        var before = CounterOfThread("rchar:");
         PageCache.Load(_path, FileBytes, CancellationToken.None);
-        return BytesReadByThread() - before;
+        return CounterOfThread("rchar:") - before;
     }
 }
