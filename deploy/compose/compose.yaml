@@ -28,6 +28,7 @@ x-environment: &environment
   ETCD_LISTEN_PEER_URLS: https://0.0.0.0:2380
   ETCD_INITIAL_CLUSTER: member1=https://member1:2380,member2=https://member2:2380,member3=https://member3:2380
   ETCD_INITIAL_CLUSTER_TOKEN: compose
+  ETCD_AUTO_COMPACTION_RETENTION: 1h
   ETCD_CLIENT_CERT_AUTH: "true"
   ETCD_TRUSTED_CA_FILE: /certs/ca.crt
   ETCD_PEER_CLIENT_CERT_AUTH: "true"

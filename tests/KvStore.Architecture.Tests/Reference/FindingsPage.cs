@@ -130,12 +130,14 @@ internal static class FindingsPage
         [Ailment.CallsWait] = ("notice", $"A call has waited for its turn for {Time(Of("QueueChecks._waitMax"))}."),
         [Ailment.NoCompaction] = (
             "notice",
-            $"There are {Count(Of("SpaceChecks.OldVersionsMax"))} old versions, or half of the quota is used, and there was no compaction yet. "
-                + $"This is a warning after {Time(Of("SpaceChecks._compactionPeriodMax"))} without a compaction, or with half of the quota used."
+            $"Automatic compaction is off, and no client has compacted yet, or for {Time(Of("SpaceChecks._compactionPeriodMax"))}. "
+                + $"This is a warning if old versions use half of the quota, or if {Count(Of("SpaceChecks.OldVersionsMax"))} of them have waited that long. "
+                + "Members that do not report their settings, such as etcd, are reported only with that many."
         ),
         [Ailment.FoundingAllowed] = (
             Warning,
-            "A member still runs with `--allow-founding`. With the chart, this is only a notice."
+            "A member would bootstrap an empty cluster if all lost their data: it runs with `--allow-founding` or in the cluster state `new`, "
+                + "and has no record in `--founding-record-dir`. This is only a notice with the chart, and for the state `new` without authentication."
         ),
         [Ailment.EvenVoters] = (Warning, "The number of voting members is even."),
         [Ailment.ZoneHasMajority] = (

@@ -10,11 +10,12 @@ internal sealed record Consultation(int ExitCode, string Output)
 {
     /// <summary>
     /// Groups of `kvctl doctor` findings that tests ignore, because a test machine may be slow or full, tests kill
-    /// members, and members run without TLS or users. The tests of these findings do not ignore them.
+    /// members, and members run with etcd's defaults. The tests of these findings do not ignore them.
     /// </summary>
     public const string Slow = "LogSyncSlow,StoreWriteSlow,PeersSlow," + Machine,
-        Machine = "LeaderChangesOften,DiskLow,DiskBusy,MemberRestarts",
-        Open = "NoTls,NoAuthentication";
+        Machine = "LeaderChangesOften,DiskLow,DiskBusy,MemberRestarts," + Defaults,
+        Open = "NoTls,NoAuthentication",
+        Defaults = "FoundingAllowed,NoCompaction";
 
     /// <summary>
     /// A flag for members that get writes which a test does not repeat. With it, a short stall causes no election.
@@ -91,6 +92,9 @@ internal sealed record Consultation(int ExitCode, string Output)
 
         return output;
     }
+
+    /// <summary>The findings to ignore, without the one that a test looks for.</summary>
+    public static string Except(string ignored, string name) => string.Join(',', ignored.Split(',').Except([name]));
 
     public static KvClient ClientOf(ServerProcess member) =>
         new(

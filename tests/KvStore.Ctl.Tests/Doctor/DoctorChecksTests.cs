@@ -357,6 +357,42 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
     }
 
     [Theory]
+    [InlineData("0s", 1, 0, "Notice NoCompaction")]
+    [InlineData("0s", 50_000, 5, "")]
+    [InlineData("1h0m0s", 50_000, 0, "")]
+    public void History_OfMembersThatReportTheirRetention_IsAFinding_IfNothingCompacts(
+        string retention,
+        double revision,
+        double compacted,
+        string expected
+    )
+    {
+        var reading = Sound(1) with
+        {
+            Metrics = Page(Started(600), (Mvcc + "current_revision", revision), (Mvcc + "compact_revision", compacted)),
+        };
+        reading.Status!.SharedSettings.Add(
+            new Protocol.Settings.SharedSetting { Variable = SettingsReport.RetentionVariable, Effect = retention }
+        );
+
+        Found(reading).Should().Be(expected);
+    }
+
+    [Theory]
+    [InlineData(true, "Warning FoundingAllowed")]
+    [InlineData(false, "Notice FoundingAllowed")]
+    public void StateNew_IsAWarning_IfTheClusterHasUsers(bool hasUsers, string expected)
+    {
+        var reading = Sound(1) with
+        {
+            Metrics = Page(Started(1), ("kvstore_founds_when_empty", 1)),
+            HasUsers = hasUsers,
+        };
+
+        Names(JudgeListed(Listed(1, isUp: true) with { Reading = reading })).Should().Contain(expected);
+    }
+
+    [Theory]
     [InlineData("https://kvstore-0.kvstore-peers.prod.svc:2380", "Notice FoundingAllowed")]
     [InlineData("https://10.0.0.1:2380", "Warning FoundingAllowed")]
     public void FoundingAllowed_InTheChart_IsOnlyANotice(string peerUrl, string expected)

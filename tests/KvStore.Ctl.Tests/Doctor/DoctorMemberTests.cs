@@ -25,11 +25,11 @@ public sealed class DoctorMemberTests(OneMember other) : IDisposable
     {
         using var member = NewMember(Checkout.Server, "--initial-cluster-state=auto");
         using var founder = await StartAsync(member.With("--allow-founding"));
-        await UntilAsync(["FoundingAllowed"], member.Endpoint, Usual);
+        await UntilAsync(["FoundingAllowed"], member.Endpoint, Except(Usual, "FoundingAllowed"));
 
         await founder.TerminateAsync();
         await StartAsync(member);
-        await UntilAsync([], member.Endpoint, Usual);
+        await UntilAsync([], member.Endpoint, Except(Usual, "FoundingAllowed"));
     }
 
     [Fact]
@@ -82,7 +82,7 @@ public sealed class DoctorMemberTests(OneMember other) : IDisposable
             await client.Maintenance.HashKvAsync(new HashKVRequest());
         }
 
-        var low = await UntilAsync(["SpaceLow", "NoCompaction"], member.Endpoint, Usual);
+        var low = await UntilAsync(["SpaceLow", "NoCompaction"], member.Endpoint, Except(Usual, "NoCompaction"));
         low.TextOf("NoCompaction").Should().EndWith("old versions were never compacted.");
 
         await Awaiting(async () =>
@@ -93,7 +93,11 @@ public sealed class DoctorMemberTests(OneMember other) : IDisposable
             .Should()
             .ThrowAsync<GrpcException>()
             .WithMessage("*database space exceeded*");
-        var full = await UntilAsync(["AlarmRaised", "SpaceLow", "NoCompaction"], member.Endpoint, Usual);
+        var full = await UntilAsync(
+            ["AlarmRaised", "SpaceLow", "NoCompaction"],
+            member.Endpoint,
+            Except(Usual, "NoCompaction")
+        );
         full.TextOf("AlarmRaised").Should().Be("single: the alarm NOSPACE is raised, so the cluster refuses writes.");
 
         var revision = (await client.Maintenance.StatusAsync()).Header.Revision;

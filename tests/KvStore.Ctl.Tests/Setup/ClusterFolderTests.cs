@@ -31,12 +31,13 @@ public sealed class ClusterFolderTests : IDisposable
                     + string.Concat(
                         Enumerable.Range(1, 3).Select(static n => $"member{n}.crt member{n}.key member{n}.member ")
                     )
-                    + "root.crt root.key\n"
+                    + "root.crt root.key settings.env\n"
             );
         var example = EnvironmentFile.Read(Path.Combine(Checkout.Root, "deploy/systemd/kvstore.env")).Values;
+        string[] ofEachInstallation = ["ETCD_INITIAL_CLUSTER_TOKEN", MemberSettings.RecordsVariable];
         Member("member1")
             .Settings.Should()
-            .Contain(example.Where(static setting => setting.Key != "ETCD_INITIAL_CLUSTER_TOKEN"));
+            .Contain(example.Where(setting => !ofEachInstallation.Contains(setting.Key)));
         (
             await _machine.ShellAsync(
                 ". cluster/kvctl.env; echo $KVCTL_ENDPOINTS $INITIAL_CLUSTER; openssl verify -x509_strict -CAfile $KVCTL_CACERT -purpose sslclient $KVCTL_CERT"
@@ -52,6 +53,33 @@ public sealed class ClusterFolderTests : IDisposable
         (await _machine.RefusedAsync(In(_three[..^1]))).Should().Contain("cluster with other members");
         File.Delete(PathOf("member2.member"));
         (await _machine.InFolderAsync(_three)).Should().StartWith("changed: member2.member in ");
+    }
+
+    [Theory]
+    [InlineData("ETCD_LOG_LEVEL=warn", "1h")]
+    [InlineData("ETCD_AUTO_COMPACTION_RETENTION=0", "0")]
+    [InlineData("ETCD_AUTO_COMPACTION_MODE=revision", null)]
+    public async Task Create_SwitchesCompactionOn_UnlessTheOperatorHasChosen(string line, string? retention)
+    {
+        Directory.CreateDirectory(_machine.Cluster);
+        await File.WriteAllTextAsync(PathOf("settings.env"), line);
+
+        await _machine.InFolderAsync(_three);
+
+        var settings = Member("member2").Settings;
+        settings.GetValueOrDefault(SettingsReport.RetentionVariable).Should().Be(retention);
+        settings.Select(static setting => $"{setting.Key}={setting.Value}").Should().Contain(line);
+    }
+
+    [Fact]
+    public async Task Create_ForMembersThatMayRunAlready_LeavesCompactionOff()
+    {
+        await _machine.InFolderAsync(_three);
+        await _machine.ShellAsync("rm cluster/{cluster.json,settings.env}");
+
+        await _machine.InFolderAsync(_three);
+
+        Member("member1").Settings.Should().NotContainKey(SettingsReport.RetentionVariable);
     }
 
     [Fact]
@@ -319,7 +347,7 @@ public sealed class ClusterFolderTests : IDisposable
         var before = _machine.Files(_machine.PathOf("safe"));
 
         foreach (var step in new[] { "trust", "switch", "finish" })
-            await _machine.InFolderAsync("cert", "new-ca", step);
+            await _machine.InFolderAsync("cert", "new-ca", step, "--offline");
         await _machine.InFolderAsync("cert", "renew");
 
         (await _machine.ShellAsync("find cluster -type l | sort | xargs; stat -c '%a %n' safe/* | xargs"))
@@ -383,9 +411,9 @@ public sealed class ClusterFolderTests : IDisposable
         (await _machine.RefusedAsync(In("cert", "new-ca", "switch"))).Should().Contain("there is no new CA");
         await _machine.ChangesOnceAsync(In("cert", "new-ca", "trust"));
         (await _machine.RefusedAsync(In("cert", "new-ca", "finish"))).Should().Contain("still those of the old CA");
-        await _machine.ChangesOnceAsync(In("cert", "new-ca", "switch"));
+        await _machine.ChangesOnceAsync(In("cert", "new-ca", "switch", "--offline"));
         await TestCertificates.MakeAsync(_machine.Cluster, "client", "late");
-        await _machine.ChangesOnceAsync(In("cert", "new-ca", "finish"));
+        await _machine.ChangesOnceAsync(In("cert", "new-ca", "finish", "--offline"));
         var trusted = Certificates.Parse(Member("member1").Authorities, "");
         trusted.Should().ContainSingle().Which.Thumbprint.Should().NotBe(old.Thumbprint);
         Assert.All(["member3", "root", "late"], name =>
@@ -406,7 +434,7 @@ public sealed class ClusterFolderTests : IDisposable
                 .Should()
                 .Contain("is a CA, or another CA issued it");
         var old = Certificate("ca");
-        foreach (var words in new[] { "renew", "new-ca trust", "new-ca switch", "new-ca finish" })
+        foreach (var words in new[] { "renew", "new-ca trust", "new-ca switch --offline", "new-ca finish --offline" })
             (await _machine.InFolderAsync(["cert", .. words.Split(' ')])).Should().StartWith("changed: ");
         await _machine.ShellAsync("cmp other/ca.key cluster/apps-ca.key; cmp other/client.key cluster/app.key");
         Certificates
@@ -426,7 +454,7 @@ public sealed class ClusterFolderTests : IDisposable
         await _machine.InFolderAsync(_three);
         File.Delete(PathOf("ca.key"));
         foreach (var step in new[] { "trust", "switch", "finish" })
-            await _machine.InFolderAsync("cert", "new-ca", step);
+            await _machine.InFolderAsync("cert", "new-ca", step, "--offline");
         var trusted = Certificates.Parse(Member("member1").Authorities, "");
         (trusted.Count, Certificates.IsIssuedBy(Certificate("root"), trusted)).Should().Be((1, true));
     }

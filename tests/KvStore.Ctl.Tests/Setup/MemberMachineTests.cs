@@ -262,7 +262,7 @@ public sealed class MemberMachineTests : IDisposable
             .Contain("do not trust each other");
         await _machine.InFolderAsync("cert", "new-ca", "trust");
         await _machine.ShellAsync("cp cluster/a.member trust.member");
-        await _machine.InFolderAsync("cert", "new-ca", "switch");
+        await _machine.InFolderAsync("cert", "new-ca", "switch", "--offline");
         (await _machine.RefusedAsync(_machine.Install("a"))).Should().Contain("missed a step");
         await _machine.RunAsync(_machine.Install("a", _machine.PathOf("trust.member")));
         await _machine.RunAsync(_machine.Install("a"));

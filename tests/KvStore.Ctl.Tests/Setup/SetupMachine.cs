@@ -115,6 +115,14 @@ internal sealed class SetupMachine : IDisposable
     /// <summary>Starts a member from its environment file, as its systemd unit does.</summary>
     public async Task<ServerProcess> StartAsync(string name)
     {
+        var member = Launch(name);
+        await member.UntilReadyAsync();
+        return member;
+    }
+
+    /// <summary>Starts a member, and does not wait for it.</summary>
+    public ServerProcess Launch(string name)
+    {
         var member = new ServerProcess(
             Checkout.Server,
             name,
@@ -125,7 +133,6 @@ internal sealed class SetupMachine : IDisposable
         );
         _started.Add(member);
         member.Start();
-        await member.UntilReadyAsync();
         return member;
     }
 

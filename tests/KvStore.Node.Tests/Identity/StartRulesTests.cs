@@ -34,6 +34,18 @@ public sealed class StartRulesTests
         Decide(answers, facts).Should().Contain(expected);
 
     [Theory]
+    [InlineData("silent silent", "New", "[found]")]
+    [InlineData("", "New recorded", "delete /records/1")]
+    [InlineData("silent silent", "New recorded", "delete /records/1")]
+    [InlineData("founded empty", "New recorded", "delete /records/1")]
+    [InlineData("empty empty", "allow recorded", "delete /records/1")]
+    [InlineData("leader+met data", "New recorded", "[fence]")]
+    [InlineData("leader+met data", "late recorded", "[replace m1]")]
+    [InlineData("leader data", "added recorded", "[join]")]
+    public void WithARecordOfItsRun_NeverFounds_ButStillJoins(string answers, string facts, string expected) =>
+        Decide(answers, facts).Should().Contain(expected);
+
+    [Theory]
     [InlineData("founded empty", "allow", "[found]")]
     [InlineData("founded empty", "", "no majority")]
     [InlineData("founded empty", "allow seen", "no majority")]
@@ -260,6 +272,7 @@ public sealed class StartRulesTests
                 .FirstOrDefault(state => facts.Contains($"{state}"), InitialState.Auto),
             DataDirectory = "/data",
             AllowsFounding = facts.Contains("allow"),
+            FoundingRecord = facts.Contains("recorded") ? "/records/1" : null,
             ReplaceAfter = TimeSpan.FromSeconds(60),
             IsOverdue = facts.Contains("late"),
             Peers =

@@ -13,7 +13,7 @@ END = "# End of kvstore_settings."
 # With another value for one of these, a member could start without its data, or apart from its cluster.
 RESERVED = (
     "ETCD_NAME", "ETCD_DATA_DIR", "ETCD_WAL_DIR", "ETCD_CONFIG_FILE", "ETCD_FORCE_NEW_CLUSTER", "ETCD_INITIAL_ADVERTISE_PEER_URLS",
-    "ETCD_INITIAL_CLUSTER", "ETCD_INITIAL_CLUSTER_STATE", "ETCD_INITIAL_CLUSTER_TOKEN")
+    "ETCD_INITIAL_CLUSTER", "ETCD_INITIAL_CLUSTER_STATE", "ETCD_INITIAL_CLUSTER_TOKEN", "ETCD_FOUNDING_RECORD_DIR")
 
 # As in systemd's env-file.c: quotes count only at the beginning of a value, and a # after a value belongs to it.
 _QUOTED = r"""'[^']*'|"(?:[^"\\]|\\.)*\""""

@@ -33,6 +33,7 @@ internal sealed class ConfigDirectory : IDisposable
             throw Outcome.Refusal($"cannot write in {path}; use sudo");
         SettingsPath = Path.Combine(path, "kvstore.env");
         CertificatesPath = Path.Combine(path, "certs");
+        RecordsPath = Path.Combine(path, "founded");
         if (
             Environment.IsPrivilegedProcess
             && UserAccount.Find(Service) is { } user
@@ -47,6 +48,9 @@ internal sealed class ConfigDirectory : IDisposable
     public string KeptSettingsPath => SettingsPath + ".before";
 
     public string CertificatesPath { get; }
+
+    /// <summary>The member's --founding-record-dir. The systemd unit lets the member write nothing else here.</summary>
+    public string RecordsPath { get; }
 
     public EnvironmentFile Settings =>
         field ??= File.Exists(SettingsPath) ? EnvironmentFile.Read(SettingsPath) : new EnvironmentFile("");
@@ -97,6 +101,13 @@ internal sealed class ConfigDirectory : IDisposable
         [
             .. new[] { hasCertificates ? CertificatesPath : null, hasSettings ? SettingsPath : null }.OfType<string>(),
         ];
+    }
+
+    public void CreateRecordsDirectory()
+    {
+        _files.CreateDirectory(RecordsPath);
+        _service?.Ids.Give(RecordsPath);
+        FileNames.Sync(RecordsPath);
     }
 
     public void WriteSettings(EnvironmentFile settings, string keptAs)

@@ -27,6 +27,9 @@ internal sealed class FolderAuthority(ClusterFolder folder, Invocation call)
 
     private static readonly TimeSpan _authorityLifeMin = TimeSpan.FromDays(3650);
 
+    /// <summary>Allows for members whose clocks are ahead.</summary>
+    private static readonly TimeSpan _probeLife = TimeSpan.FromDays(1);
+
     private readonly DateTimeOffset _now = call.Environment.Time.GetUtcNow();
 
     // The lifetime of new certificates. `cluster remove` has no --days flag and issues none, so it gets the default.
@@ -48,6 +51,14 @@ internal sealed class FolderAuthority(ClusterFolder folder, Invocation call)
     /// their certificates.
     /// </summary>
     public List<string> OwnHolders => Holders.FindAll(name => IsOwn(Find(name)!));
+
+    /// <summary>True between the steps trust and switch of a CA rotation.</summary>
+    public bool AwaitsSwitch => folder.Read(NextKey) is not null && folder.Read(OldKey) is null;
+
+    /// <summary>True between the steps switch and finish of a CA rotation.</summary>
+    public bool AwaitsFinish => folder.Read(NextKey) is null && folder.Read(OldKey) is not null;
+
+    private string NewestKey => AwaitsSwitch ? NextKey : Key;
 
     private X509Certificate2Collection Trusted => Certificates.Parse(Required(Bundle), folder.ShownOf(Bundle));
 
@@ -154,6 +165,20 @@ internal sealed class FolderAuthority(ClusterFolder folder, Invocation call)
             );
         folder.Set(Bundle, signer + string.Concat(others));
         folder.Set(OldKey, null);
+    }
+
+    public bool Trusts(X509Certificate2 certificate) => Certificates.IsIssuedBy(certificate, Trusted);
+
+    public bool IsOfNewest(X509Certificate2 certificate) =>
+        Certificates.IsIssuedBy(certificate, AuthoritiesOf(NewestKey));
+
+    /// <summary>A client certificate of the newest CA, with its key. It is never stored, and names no user.</summary>
+    public X509Certificate2 IssueProbe()
+    {
+        using var signer = Signer(NewestKey);
+        var (certificate, key) = Certificates.Issue(signer, CertificateHolder.Client("ca-next"), _now, _probeLife);
+        using var withoutKey = X509Certificate2.CreateFromPem(certificate);
+        return CertificatePair.Join(withoutKey, key);
     }
 
     public string Required(string file) =>

@@ -24,6 +24,14 @@ internal static class FolderSettings
             : file.Values;
     }
 
+    /// <summary>Lets a new cluster compact by itself, unless the file has the operator's own choice.</summary>
+    public static void AddDefaults(ClusterFolder folder)
+    {
+        var file = FileOf(folder);
+        if (!file.Values.Keys.Any(static name => name.StartsWith("ETCD_AUTO_COMPACTION_", StringComparison.Ordinal)))
+            folder.Set(FileName, file.With(SettingsReport.RetentionVariable, "1h").Text);
+    }
+
     /// <summary>Records that the members agree with the file as it is now. Credentials are left out.</summary>
     public static void NoteAgreement(ClusterFolder folder, ClusterRecord record)
     {

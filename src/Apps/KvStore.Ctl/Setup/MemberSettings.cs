@@ -9,6 +9,8 @@ internal sealed class MemberSettings(EnvironmentFile file)
 {
     public const string ForceVariable = "ETCD_FORCE_NEW_CLUSTER";
 
+    public const string RecordsVariable = "ETCD_FOUNDING_RECORD_DIR";
+
     private const string Home = ServicePaths.Home;
 
     public string Name => this["ETCD_NAME"] ?? "default";

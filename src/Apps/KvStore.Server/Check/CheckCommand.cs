@@ -99,8 +99,10 @@ internal static class CheckCommand
             report.Try(() =>
                 report.Warn(NodeSetup.MarkOf(options).IsSpent ? Node.ForceMarker.Ignored : Node.ForceMarker.Acts)
             );
-        var startsNewCluster =
-            !hasData && !options.JoinsExistingCluster && options.AutoStart is not { AllowsFounding: false };
+        string? record = null;
+        report.Try(() => record = new FoundingRecord(options).Find());
+        var mayFound = !options.JoinsExistingCluster && options.AutoStart is not { AllowsFounding: false };
+        var startsNewCluster = !hasData && mayFound && record is null;
         var count = options.InitialCluster.Count;
         if (startsNewCluster && count > 0 && count % 2 == 0)
             report.Warn(
@@ -108,20 +110,23 @@ internal static class CheckCommand
                     $"--initial-cluster: {count} members survive no more failures than {count - 1}; use an odd number"
                 )
             );
-        if (hasData && options.AutoStart is { AllowsFounding: true })
+        if (hasData && record is null && options.AutoStart is { AllowsFounding: true })
             report.Warn(
                 "--allow-founding: remove it now, or members that all miss their mounts found an empty cluster"
             );
 
         var plan = options switch
         {
-            { AutoStart.AllowsFounding: true } => "ask the other members whether to found or join a",
+            { AutoStart.AllowsFounding: true } when record is null =>
+                "ask the other members whether to found or join a",
             { AutoStart: not null } or { JoinsExistingCluster: true } => "join a running",
             _ => "start a new",
         };
         var directory = Path.GetFullPath(options.DataDirectory);
         if (hasData && !readsData)
             return $"the settings of {options.Name} are valid; its data in {directory} was not read";
+        if (!hasData && mayFound && record is not null && options.AutoStart is null)
+            return $"{options.Name} has no data in {directory}, and would not start, because {record} says that it has run";
         return hasData
             ? $"{options.Name} would start with its data in {directory}"
             : $"{options.Name} has no data in {directory}, and would {plan} cluster";

@@ -92,6 +92,9 @@ internal static class ServerOptionsReader
                 settings.HasValue(DiscoveryEndpointsFlag) ? DiscoveryTokenFlag : InitialClusterTokenFlag
             ),
             JoinsExistingCluster = joins,
+            FoundingRecordDirectory = settings.Get(FoundingRecordDirFlag) is { Length: > 0 } records
+                ? Path.TrimEndingDirectorySeparator(Path.GetFullPath(records))
+                : null,
             HeartbeatInterval = heartbeat,
             ElectionTimeout = election,
             LearnersMax = ReadCount(settings, MaxLearnersFlag),

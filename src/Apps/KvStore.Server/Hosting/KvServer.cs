@@ -248,6 +248,7 @@ internal sealed class KvServer : IAsyncDisposable
         };
         _node = await NodeSetup.StartAsync(_parts, dependencies, stop);
         RunRecord.OfProcess.NoteOpened();
+        metrics.HasFoundingRecord = new FoundingRecord(Options).TryWrite(Logger);
         _spaceRelease = SpaceRelease.For(NodeSetup.FileDirectories(_parts), _parts.Descriptors.HeldFiles);
         if (_spaceRelease is not null)
             _parts.Jobs.StartBlocking("space-release", _spaceRelease.Run, _stopping.Token);

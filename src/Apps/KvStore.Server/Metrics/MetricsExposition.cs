@@ -62,6 +62,9 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
     /// <summary>The source of the certificate expiry metrics. Set when the certificate files have been read.</summary>
     public CertificateExpiry? Certificates { get; set; }
 
+    /// <summary>Whether the <see cref="FoundingRecord"/> is on disk. Set when the node has started.</summary>
+    public bool HasFoundingRecord { get; set; }
+
     /// <summary>The source of the audit metrics. Set before the node starts; null without --audit-log.</summary>
     public AuditLog? Audit { get; set; }
 
@@ -160,7 +163,10 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
             1,
             PrometheusText.Label("server_go_version", RuntimeInformation.FrameworkDescription)
         );
-        text.Only(MetricTable.FoundingAllowed, options.AutoStart is { AllowsFounding: true } ? 1 : 0);
+        var allowsFounding = options.AutoStart is { AllowsFounding: true };
+        var isStateNew = options is { AutoStart: null, JoinsExistingCluster: false };
+        text.Only(MetricTable.FoundingAllowed, allowsFounding && !HasFoundingRecord ? 1 : 0);
+        text.Only(MetricTable.FoundsWhenEmpty, isStateNew && !HasFoundingRecord ? 1 : 0);
         text.Only(MetricTable.BuildInfo, 1, PrometheusText.Label("release", HelpText.Release));
         text.Only(MetricTable.ClientConnections, clients.Open).Only(MetricTable.ClientConnectionsMax, clients.Max);
         RunRecord.OfProcess.WriteTo(text);

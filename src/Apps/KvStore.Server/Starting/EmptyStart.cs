@@ -54,6 +54,7 @@ internal sealed class EmptyStart
             PeerUrls = _survey.OwnUrls,
             Founding = Bootstrap.FoundingPlan(options),
             AllowsFounding = options.AutoStart is not { AllowsFounding: false },
+            FoundingRecord = options.JoinsExistingCluster ? null : new FoundingRecord(options).Find(),
             ReplaceAfter = options.AutoStart?.ReplaceAfter ?? TimeSpan.MaxValue,
             Peers = [],
         };

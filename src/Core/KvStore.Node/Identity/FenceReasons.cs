@@ -32,6 +32,10 @@ internal static class FenceReasons
     public static string DataIsGoneOrNeverRan(MemberId self, string directory) =>
         $"{DataIsGone(self, directory)}. If this is an initial member that has never run, use --initial-cluster-state new";
 
+    public static string FoundedBefore(MemberId self, string directory, string record) =>
+        $"{DataIsGone(self, directory)}. To give up all data and bootstrap an empty cluster without users, "
+        + $"delete {record}, and the file in that directory on each other member";
+
     public static string EtcdRuns(AskedPeer peer, string directory) =>
         $"etcd runs at {peer.Address}, and this member has no data in {directory}; KvStore cannot join etcd: "
         + "start it on the data directory of the etcd member that it replaces (is its disk mounted?)";

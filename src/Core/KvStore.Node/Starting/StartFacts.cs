@@ -20,6 +20,12 @@ public sealed record StartFacts
 
     public bool AllowsFounding { get; init; }
 
+    /// <summary>
+    /// The path of the file outside the data directory which says that this member has run in this cluster. Null if
+    /// there is no such file.
+    /// </summary>
+    public string? FoundingRecord { get; init; }
+
     public TimeSpan ReplaceAfter { get; init; }
 
     /// <summary>The latest answer from each other address that this member knows.</summary>

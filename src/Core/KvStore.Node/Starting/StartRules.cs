@@ -31,6 +31,9 @@ public static class StartRules
             return wish;
         if (FenceRules.OfEmpty(facts, plan, stored) is { } fence)
             return BehindFence(wish, fence, facts, isRaisedNow: !ReferenceEquals(fence, stored)) with { Fence = fence };
+        // If all members have lost their data, no peer objects. Only the record then shows that this ID has run.
+        if (wish is Start { Plan.IsFounder: true } && facts.FoundingRecord is { } record)
+            return new Refuse(FenceReasons.FoundedBefore(plan.Self, facts.DataDirectory, record));
         // If the cluster lists this member with a name, the member has probably run before, so refuse the join. Raise
         // no fence, because a founding member has its name before it has ever run.
         var hasName = plan.Members.Any(member => member.Id == plan.Self && member.IsStarted);

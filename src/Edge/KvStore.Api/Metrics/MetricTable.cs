@@ -152,7 +152,8 @@ public static class MetricTable
     public static readonly Metric PeerDroppedMessagesTotal = Add("kvstore_peer_dropped_messages_total", Counter, "Messages to a member that were dropped: full queue, or no connection. Label: `To`.");
     public static readonly Metric PeerDataDiffers = Add("kvstore_peer_data_differs", Gauge, "Whether this member and a voter have applied different changes. Missing until the two were compared. Label: `Remote`.");
     public static readonly Metric PeerUrlUnreachable = Add("kvstore_peer_url_unreachable", Gauge, "Whether a member cannot be reached at its peer URLs, and serves over connections that it opens itself. Label: `To`.");
-    public static readonly Metric FoundingAllowed = Add("kvstore_founding_allowed", Gauge, "Whether the member runs with `--allow-founding` in the cluster state `auto`.");
+    public static readonly Metric FoundingAllowed = Add("kvstore_founding_allowed", Gauge, "Whether the member runs with `--allow-founding` in the cluster state `auto`, and has no record in `--founding-record-dir`.");
+    public static readonly Metric FoundsWhenEmpty = Add("kvstore_founds_when_empty", Gauge, "Whether the member runs in the cluster state `new`, and has no record in `--founding-record-dir`.");
     public static readonly Metric PeerLogDiverged = Add("kvstore_peer_log_diverged", Gauge, "Whether a member's log contradicted this member's when the two last met. A restart of this member resets it. Label: `Remote`.");
     public static readonly Metric RivalRevision = Add("kvstore_rival_revision", Gauge, "The revision of a member that runs in another cluster with the same past, as after a recovery; 0 if unknown. Label: `Remote`.");
     public static readonly Metric RivalHasLeader = Add("kvstore_rival_has_leader", Gauge, "Whether a member in another cluster with the same past has a leader. Label: `Remote`.");

@@ -95,7 +95,7 @@ public static class CertificatePair
             );
     }
 
-    private static X509Certificate2 Join(X509Certificate2 own, string key)
+    internal static X509Certificate2 Join(X509Certificate2 own, string key)
     {
         try
         {

@@ -109,6 +109,7 @@ public sealed class RollingTests(Releases releases)
         await room.ShellAsync("cp -a cluster/. kept");
         await room.RunBlockAsync("new-ca-trust");
         await InstallAsync(room, 1, 2);
+        (await room.FailBlockAsync("new-ca-switch")).Should().Contain("trust has not reached member3");
 
         // Member 3 is down during the change of the CA.
         await room.RunBlockAsync("stop", on: 3);
@@ -116,6 +117,7 @@ public sealed class RollingTests(Releases releases)
         (await room.FailBlockAsync("new-ca-finish")).Should().Contain("still those of the old CA");
         await room.KillBlockAsync("new-ca-switch", count: 4);
         await room.RunBlockAsync("new-ca-switch");
+        (await room.FailBlockAsync("new-ca-finish")).Should().Contain("switch has not reached member1, member2");
         await InstallAsync(room, 1, 2);
         await room.RunBlockAsync("new-ca-finish");
         await InstallAsync(room, 1, 2);

@@ -72,7 +72,7 @@ internal sealed record SeenHandshake(DateTimeOffset Expires, bool RequiresCertif
         return expires is { } end ? new SeenHandshake(end, isAsked) : null;
     }
 
-    private static EndPoint AddressOf(EndpointName name) =>
+    public static EndPoint AddressOf(EndpointName name) =>
         name switch
         {
             { SocketPath: { } path } => new UnixDomainSocketEndPoint(path),

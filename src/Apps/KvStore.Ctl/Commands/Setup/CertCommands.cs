@@ -29,11 +29,11 @@ internal static class CertCommands
             )
             {
                 Example = "trust",
-                Flags = () => [ClusterFolder.Flag, FolderAuthority.Days, Outcome.DryRun],
+                Flags = () => [ClusterFolder.Flag, FolderAuthority.Days, AuthorityRollout.OfflineFlag, Outcome.DryRun],
                 Formats = Formats.Ignored,
                 NeedsCluster = false,
                 NeedsSystemAuthorities = static _ => false,
-                Run = Outcome.Of(NewAuthority),
+                Run = static call => Outcome.ReportAsync(call, () => NewAuthorityAsync(call)),
             },
             new CtlCommand(
                 "renew",
@@ -68,29 +68,40 @@ internal static class CertCommands
         TimeSpan? within = call.IsGiven(WithinFlag)
             ? TimeSpan.FromDays(Math.Min(call.Value(WithinFlag), WithinDaysMax))
             : null;
-        return Change(call, "no certificate is due", authority =>
-        {
-            foreach (var name in names.Count > 0 ? names : authority.OwnHolders)
-                authority.Renew(name, within);
-        });
-    }
-
-    private static Outcome NewAuthority(Invocation call) =>
-        call.Arguments switch
-        {
-            ["trust"] => Change(call, "ca.crt already has the new CA", static authority => authority.TrustNext()),
-            ["switch"] => Change(call, "the certificates are already those of the new CA", static authority =>
-                authority.SwitchToNext()
-            ),
-            ["finish"] => Change(call, "no change of the CA is under way", static authority => authority.DropOld()),
-            _ => throw CtlException.BadArguments("cert new-ca needs its step: trust, switch or finish"),
-        };
-
-    private static Outcome Change(Invocation call, string unchanged, Action<FolderAuthority> change)
-    {
         using var folder = new ClusterFolder(call);
         var authority = new FolderAuthority(folder, call);
-        change(authority);
+        foreach (var name in names.Count > 0 ? names : authority.OwnHolders)
+            authority.Renew(name, within);
+        return Commit(call, folder, authority, "no certificate is due");
+    }
+
+    private static async Task<Outcome> NewAuthorityAsync(Invocation call)
+    {
+        if (call.Arguments is not [("trust" or "switch" or "finish") and var step])
+            throw CtlException.BadArguments("cert new-ca needs its step: trust, switch or finish");
+        using var folder = new ClusterFolder(call);
+        var authority = new FolderAuthority(folder, call);
+        var rollout = new AuthorityRollout(call, folder, authority);
+        switch (step)
+        {
+            case "trust":
+                authority.TrustNext();
+                return Commit(call, folder, authority, "ca.crt already has the new CA");
+            case "switch":
+                if (authority.AwaitsSwitch)
+                    await rollout.CheckTrustAsync();
+                authority.SwitchToNext();
+                return Commit(call, folder, authority, "the certificates are already those of the new CA");
+            default:
+                if (authority.AwaitsFinish)
+                    await rollout.CheckSwitchAsync();
+                authority.DropOld();
+                return Commit(call, folder, authority, "no change of the CA is under way");
+        }
+    }
+
+    private static Outcome Commit(Invocation call, ClusterFolder folder, FolderAuthority authority, string unchanged)
+    {
         var record = ClusterRecord.Read(folder);
         ClusterRecord.RefreshMemberFiles(folder, authority, record);
         // A job hands out the files after "changed". Another release's wording of kvctl.env is no reason for that.

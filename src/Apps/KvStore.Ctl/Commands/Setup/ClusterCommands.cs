@@ -111,6 +111,9 @@ internal static class ClusterCommands
             record = ClusterRecord.New();
             record.Members.AddRange(members.Select(RecordedMember.Of));
             members.ForEach(member => record.Describe(member, joins: false));
+            // Members that have certificates may run already, and may keep their old versions on purpose.
+            if (members.TrueForAll(member => authority.Find(member.Name) is null))
+                FolderSettings.AddDefaults(folder);
             FolderSettings.NoteAgreement(folder, record);
         }
 

@@ -84,6 +84,9 @@ internal static class MemberMachineCommands
                 [file.Name + ".key"] = file.Key,
             }
         );
+        var keepsRecords = new MemberSettings(settings)[MemberSettings.RecordsVariable] == directory.RecordsPath;
+        if (keepsRecords && !Outcome.IsDryRun(call))
+            directory.CreateRecordsDirectory();
         var note = hasData ? "; the member has data, so its settings stay" : "";
         return changed.Count == 0
             ? Outcome.Unchanged($"{path} is installed{note}")
@@ -119,6 +122,10 @@ internal static class MemberMachineCommands
             }
         }
 
+        // The member file lacks this setting, so that a machine with an earlier release can install that file too.
+        var founds = file.Settings.GetValueOrDefault("ETCD_INITIAL_CLUSTER_STATE") == "new";
+        if (founds && new MemberSettings(settings)[MemberSettings.RecordsVariable] is null)
+            settings = settings.With(MemberSettings.RecordsVariable, directory.RecordsPath);
         return settings;
 
         void Warn(string text) =>

@@ -24,27 +24,12 @@ internal static class MembershipChecks
                 )
                 .OfType<Symptom>(),
             .. OfSharedUrls(cluster),
-            .. OfFounding(cluster),
+            .. FoundingChecks.Of(cluster),
             .. OfVoters(cluster),
             .. OfZones(cluster),
             .. OfMachines(cluster),
             .. OfReleases(cluster),
         ];
-
-    /// <summary>
-    /// The chart turns --allow-founding off without restarting the pods. So the first processes of a healthy
-    /// installation still show the flag, and get only a notice.
-    /// </summary>
-    private static IEnumerable<Symptom> OfFounding(ExaminedCluster cluster) =>
-        from reading in cluster.Readings
-        where reading.Metrics?.Value("kvstore_founding_allowed") > 0
-        select new Symptom(
-            Ailment.FoundingAllowed,
-            cluster.Advice.IsChart ? Severity.Notice : Severity.Warning,
-            cluster.NameOf(reading),
-            "--allow-founding is still set, so members that all start without their data would found an empty cluster.",
-            cluster.Advice.EndFounding
-        );
 
     private static Symptom OfStray(ExaminedCluster cluster, MemberReading stray)
     {

@@ -67,6 +67,9 @@ internal sealed partial class Prescriptions
             ? "Restart the pods, one at a time. If you apply a rendered chart, first set its value founded."
             : "Remove that flag or ETCD_ALLOW_FOUNDING, and restart the members, one at a time.";
 
+    public string EndStateNew =>
+        IsChart ? EndFounding : $"To prevent that, {Set("--initial-cluster-state", "existing")}";
+
     public string ChangeSize =>
         _installation switch
         {

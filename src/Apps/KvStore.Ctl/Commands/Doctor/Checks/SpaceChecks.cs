@@ -16,8 +16,8 @@ internal static class SpaceChecks
     private const double OldVersionsMax = 10_000;
 
     /// <summary>
-    /// After this time, compaction is overdue. No server reports its auto-compaction, but common settings run at least
-    /// daily.
+    /// After this time, compaction is overdue. etcd does not report its auto-compaction, and a client may compact too,
+    /// but common settings run at least daily.
     /// </summary>
     private static readonly TimeSpan _compactionPeriodMax = TimeSpan.FromHours(25);
 
@@ -90,7 +90,9 @@ internal static class SpaceChecks
 
     private static Symptom? OfHistory(ExaminedCluster cluster, MemberReading reading)
     {
-        double Value(string name) => Math.Max(0, reading.Metrics?.Value(name) ?? 0);
+        if (reading.Metrics is null)
+            return null;
+        double Value(string name) => Math.Max(0, reading.Metrics.Value(name) ?? 0);
         var compacted = Value("etcd_debugging_mvcc_compact_revision");
         var keys = Value("etcd_debugging_mvcc_keys_total");
         var kept = Value("etcd_debugging_mvcc_current_revision") - compacted;
@@ -100,17 +102,35 @@ internal static class SpaceChecks
         );
         var isOverdue = idle > _compactionPeriodMax.TotalSeconds;
         var isCostly = Fill(reading) > 0.5 && kept > 2 * keys;
+        if (compacted > 0 && !isOverdue)
+            return null;
         // `kept - keys` estimates the number of old versions: each retained revision that did not create a current key
         // left an old version behind.
-        if ((compacted > 0 && !isOverdue) || (kept - keys < OldVersionsMax && !isCostly))
+        var hasPiledUp = kept - keys >= OldVersionsMax || isCostly;
+        var isUrgent = hasPiledUp && (isOverdue || isCostly);
+        var compacts = CompactsByItself(reading);
+        // Members that compact by themselves only wait for their first turn. If they do not say, the pile decides.
+        var isReported = isUrgent || compacts == false || (compacts is null && hasPiledUp);
+        if (!isReported)
             return null;
+        var past = compacted > 0 ? $"there was no compaction for {Time(idle)}" : "old versions were never compacted";
         return new(
             Ailment.NoCompaction,
-            isOverdue || isCostly ? Severity.Warning : Severity.Notice,
+            isUrgent ? Severity.Warning : Severity.Notice,
             Member: null,
-            $"{Count(kept)} revisions are kept for {Count(keys)} keys; "
-                + (compacted > 0 ? $"there was no compaction for {Time(idle)}." : "old versions were never compacted."),
+            hasPiledUp
+                ? $"{Count(kept)} revisions are kept for {Count(keys)} keys; {past}."
+                : $"Automatic compaction is off, and {past}.",
             $"`kvctl compaction REVISION` compacts once. Unless the members or a client such as Kubernetes do that regularly, {cluster.Advice.CompactHourly}"
         );
+    }
+
+    /// <summary>Null if the member does not report its settings.</summary>
+    private static bool? CompactsByItself(MemberReading reading)
+    {
+        var retention = reading.Status?.SharedSettings.FirstOrDefault(static setting =>
+            setting.Variable == SettingsReport.RetentionVariable
+        );
+        return retention is null ? null : retention.Effect != "0s";
     }
 }

@@ -1,0 +1,121 @@
+using KvStore.Testing;
+
+namespace KvStore.Ctl.Tests;
+
+/// <summary>Tests the safeguards of running members that were set up as the production guide says.</summary>
+[Trait("Tier", "e2e")]
+public sealed class CreatedClusterTests : IDisposable
+{
+    private readonly SetupMachine _machine = new();
+
+    public void Dispose() => _machine.Dispose();
+
+    [Fact]
+    public async Task Members_ThatAllMissTheirData_DoNotFoundAgain_AndServeWhenItIsBack()
+    {
+        string[] names = ["a", "b", "c"];
+        var members = await CreateAsync(names);
+        await _machine.RunAsync([.. _machine.At("a"), "put", "k", "v"]);
+        (await DoctorAsync("a")).Should().Contain("3 members").And.NotContainAny("FoundingAllowed", "NoCompaction");
+        await Task.WhenAll(members.Select(static member => member.KillAsync()));
+        await _machine.ShellAsync("for name in a b c; do mv data-$name data-$name-detached; done");
+
+        var again = await _machine.AttemptAsync(_machine.Install("a"));
+        again.Output.Should().StartWith("unchanged: ");
+        await Task.WhenAll(names.Select(ExpectRefusalAsync));
+
+        await _machine.ShellAsync("for name in a b c; do rm -rf data-$name; mv data-$name-detached data-$name; done");
+        await Task.WhenAll(names.Select(_machine.StartAsync));
+        (await _machine.RunAsync([.. _machine.At("b"), "get", "k"])).Should().Be("k\nv\n");
+    }
+
+    [Theory]
+    [InlineData("rm etc-a/founded/*")]
+    [InlineData("echo ETCD_INITIAL_CLUSTER_TOKEN=another >> etc-a/kvstore.env")]
+    public async Task Member_ThatHasLostItsData_FoundsAgain_IfAPersonSaysSo(string command)
+    {
+        await (await CreateAsync("a"))[0].KillAsync();
+        await _machine.ShellAsync("rm -r data-a");
+        var check = await ChildProcess.RunAsync(Checkout.Server, ["check", "--env-file", _machine.SettingsOf("a")]);
+        check.Output.Should().Contain("would not start");
+        await ExpectRefusalAsync("a");
+
+        await _machine.ShellAsync(command);
+
+        await (await _machine.StartAsync("a")).KillAsync();
+        await _machine.ShellAsync("rm -r data-a");
+        await ExpectRefusalAsync("a");
+    }
+
+    [Fact]
+    public async Task Member_ThatCannotWriteItsRecord_Serves_AndIsReported_UntilItCan()
+    {
+        await (await CreateAsync("a"))[0].KillAsync();
+        await _machine.ShellAsync("rm -r etc-a/founded; touch etc-a/founded");
+
+        var member = await _machine.StartAsync("a");
+        (await DoctorAsync("a")).Should().ContainAll("FoundingAllowed", "--initial-cluster-state=existing");
+
+        await member.KillAsync();
+        await _machine.ShellAsync("rm etc-a/founded");
+        await _machine.StartAsync("a");
+        (await DoctorAsync("a")).Should().Contain("1 member").And.NotContain("FoundingAllowed");
+    }
+
+    [Fact]
+    public async Task NewCa_TakesAStep_OnlyWhenTheRunningMembersHaveTheLast()
+    {
+        var members = await CreateAsync("a", "b", "c");
+        await _machine.RunAsync(NewCa("trust"));
+        (await _machine.RefusedAsync(NewCa("switch"))).Should().Contain("trust has not reached a, b, c");
+        await InstallAsync("a", "b");
+        (await _machine.RefusedAsync(NewCa("switch"))).Should().Contain("trust has not reached c,");
+        await InstallAsync("c");
+        await _machine.ChangesOnceAsync(NewCa("switch"));
+
+        await InstallAsync("a");
+        (await _machine.RefusedAsync(NewCa("finish"))).Should().Contain("switch has not reached b, c");
+        await members[1].KillAsync();
+        await members[2].KillAsync();
+        (await _machine.RefusedAsync(NewCa("finish"))).Should().ContainAll("no majority", "no answer: b, c");
+
+        await InstallAsync("b");
+        await _machine.StartAsync("b");
+        var finish = await _machine.AttemptAsync(NewCa("finish"));
+        finish.Output.Should().StartWith("changed: ");
+        finish.Errors.Should().Contain("warning: c did not answer");
+        await _machine.RunAsync([.. _machine.At("a"), "put", "k", "v"]);
+    }
+
+    private async Task<ServerProcess[]> CreateAsync(params string[] names)
+    {
+        await _machine.InFolderAsync(["cluster", "create", .. names.Select(_machine.Address)]);
+        foreach (var name in names)
+        {
+            var data = _machine.PathOf($"data-{name}");
+            await File.WriteAllTextAsync(_machine.SettingsOf(name), $"ETCD_DATA_DIR={data}\n");
+        }
+
+        await InstallAsync(names);
+        return await Task.WhenAll(names.Select(_machine.StartAsync));
+    }
+
+    private async Task InstallAsync(params string[] names)
+    {
+        foreach (var name in names)
+            await _machine.RunAsync(_machine.Install(name));
+    }
+
+    private async Task ExpectRefusalAsync(string name)
+    {
+        var member = _machine.Launch(name);
+        await member.Process.WaitForExitAsync(Timeouts.Longer);
+        member.Process.ExitCode.Should().Be(1);
+        member.Process.Errors.Should().Contain($"delete {_machine.ConfigOf(name)}/founded/");
+    }
+
+    private async Task<string> DoctorAsync(string name) =>
+        (await _machine.AttemptAsync([.. _machine.At(name), "doctor", "--interval=100ms"])).Output;
+
+    private string[] NewCa(string step) => ["cert", "new-ca", step, "--dir", _machine.Cluster, "--command-timeout=1m"];
+}
