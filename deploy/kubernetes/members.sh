@@ -301,16 +301,19 @@ recover() {
   record_size "$size"
 }
 
-# Prints the revision and the number of each member that answers.
+# Prints the revision, the applied index and the number of each member that answers.
 revisions() {
   local n
-  for ((n = 0; n < size; n++)); do ask $n endpoint status -w fields 2>/dev/null | sed -n "s/^\"Revision\" : \(.*\)/\1 $n/p" || continue; done
+  for ((n = 0; n < size; n++)); do
+    ask $n endpoint status -w fields 2>/dev/null |
+      awk -v n=$n '$1 == "\"Revision\"" { revision = $3 } $1 == "\"RaftAppliedIndex\"" { print revision, $3, n }' || continue
+  done
 }
 
 backup() {
   if ! find_contact "$size"; then
     [ ! -e "$1" ] || die "no member is healthy, and a survivor may have older data than '$1'; give another name"
-    read -r _ contact < <(revisions | sort -nr) || die "no member answers"
+    read -r _ _ contact < <(revisions | sort -k1,1nr -k2,2nr) || die "no member answers"
     say "no member is healthy, so this backup lacks the writes that had not reached $SET-$contact"
   fi
   local pod=$SET-$contact

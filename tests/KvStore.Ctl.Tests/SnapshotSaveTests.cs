@@ -39,6 +39,30 @@ public sealed class SnapshotSaveTests(OneMember member)
         Directory.EnumerateFiles(folder.Path, "*", SearchOption.AllDirectories).Should().Equal(path);
     }
 
+    [Theory]
+    [InlineData("a changed value", "does not match")]
+    [InlineData("a part of the hash", "is missing")]
+    [InlineData("no hash", null)]
+    public async Task Status_WithoutAFlag_ChecksTheHash_UnlessTheFileIsABareDatabase(string form, string? error)
+    {
+        using var folder = new TestFolder();
+        var path = folder.Combine("saved.db");
+        (await new CtlRun().RunAtAsync(member.Endpoint, "put", "/status/key", "a-value-to-find")).Should().Be(0);
+        (await new CtlRun().RunAtAsync(member.Endpoint, "snapshot", "save", path)).Should().Be(0);
+        var file = await File.ReadAllBytesAsync(path);
+        if (form == "a changed value")
+            file[file.AsSpan().IndexOf("a-value-to-find"u8)] ^= 1;
+        else
+            file = form == "no hash" ? file[..^32] : file[..^1];
+        await File.WriteAllBytesAsync(path, file);
+        var run = new CtlRun();
+
+        (await run.RunAsync("snapshot", "status", path)).Should().Be(error is null ? 0 : 1);
+
+        run.Errors.Should()
+            .Be(error is null ? "" : $"Error: {path} is damaged: its SHA-256 {error}; take another copy\n");
+    }
+
     /// <summary>
     /// `snapshot save` has no timeout, so it must not wait for a member that is down. Backup scripts rely on the
     /// failure to try the next member.

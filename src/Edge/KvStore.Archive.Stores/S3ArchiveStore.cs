@@ -1,13 +1,12 @@
 using System.Diagnostics;
-using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using System.Runtime.InteropServices;
-using System.Security.Cryptography;
 using Amazon;
 using Amazon.Runtime;
 using Amazon.S3;
 using Amazon.S3.Model;
 using KvStore.Platform;
+using ThirdParty.MD5;
 
 namespace KvStore.Archive.Stores;
 
@@ -66,7 +65,7 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
                 Key = _url.Prefix + name,
                 InputStream = stream,
                 IfNoneMatch = _url.WritesConditionally ? "*" : null,
-                MD5Digest = ChecksumOf(content.Span),
+                MD5Digest = ChecksumOf(bytes),
                 // Several S3-compatible stores do not support signed chunks.
                 UseChunkEncoding = false,
             };
@@ -184,12 +183,16 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
         {
             try
             {
-                using var response = await _client.Value.GetObjectAsync(
-                    _url.Bucket,
-                    _url.Prefix + name,
-                    version,
-                    limit.Token
-                );
+                var request = new GetObjectRequest
+                {
+                    BucketName = _url.Bucket,
+                    Key = _url.Prefix + name,
+                    VersionId = version,
+                    // Without a range, the SDK takes the ETag for an MD5 of the content, which S3 does not promise.
+                    // Each object has a SHA-256 of its own.
+                    ByteRange = new ByteRange("bytes=0-"),
+                };
+                using var response = await _client.Value.GetObjectAsync(request, limit.Token);
                 if (response.ContentLength > Array.MaxLength)
                     throw new NotSupportedException("it is too large for an object of an archive");
                 using var content = new MemoryStream((int)Math.Max(response.ContentLength, 0));
@@ -200,6 +203,11 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
                 when (missing.StatusCode == HttpStatusCode.NotFound && missing.ErrorCode != "NoSuchBucket")
             {
                 return null;
+            }
+            catch (AmazonS3Exception empty) when (empty.StatusCode == HttpStatusCode.RequestedRangeNotSatisfiable)
+            {
+                // Only an empty object has no first byte.
+                return [];
             }
         });
 
@@ -219,13 +227,13 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
 
     /// <summary>
     /// The Content-MD5 of an upload. With Object Lock, S3 requires a checksum, and all stores support MD5.
+    /// This is the SDK's own MD5, because .NET's needs that of OpenSSL, which a host in FIPS mode lacks.
     /// </summary>
-    [SuppressMessage(
-        "Security",
-        "CA5351",
-        Justification = "S3 prescribes it for Content-MD5. Each object has a SHA-256 of its own."
-    )]
-    private static string ChecksumOf(ReadOnlySpan<byte> content) => Convert.ToBase64String(MD5.HashData(content));
+    private static string ChecksumOf(ArraySegment<byte> content)
+    {
+        using var md5 = new MD5Managed();
+        return Convert.ToBase64String(md5.ComputeHash(content.Array!, content.Offset, content.Count));
+    }
 
     /// <summary>A download may be as slow as it likes, as long as it makes progress.</summary>
     private static async Task DownloadAsync(Stream from, MemoryStream to, CancellationTokenSource limit)

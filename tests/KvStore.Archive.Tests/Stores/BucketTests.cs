@@ -1,4 +1,6 @@
 using System.Net;
+using System.Reflection.Metadata;
+using System.Reflection.PortableExecutable;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Amazon.Runtime;
@@ -34,6 +36,44 @@ public sealed class BucketTests : IDisposable
             .Should()
             .Be(("abc", Convert.ToBase64String(Convert.FromHexString("900150983cd24fb0d6963f7d28e17f72"))));
         headers.Keys.Should().NotContain(static name => name.Contains("checksum", StringComparison.OrdinalIgnoreCase));
+    }
+
+    [Theory]
+    [InlineData("\"00112233445566778899aabbccddeeff\"")]
+    [InlineData("\"0x8DC1F2A3B4C5D6E\"")]
+    [InlineData("W/\"odd\"")]
+    public void Object_WithAnyETag_IsWrittenAndRead(string tag)
+    {
+        using var bucket = new FakeBucket(request => new BucketAnswer(200, request.Body == "" ? "abc" : "")
+        {
+            ETag = tag,
+        });
+        using var store = Minio.Open(bucket.Url);
+
+        store.TryCreate("h/history", "abc"u8.ToArray()).Should().BeTrue();
+
+        store.Read("h/history").Should().Equal("abc"u8.ToArray());
+    }
+
+    [Fact]
+    public void EmptyObject_WhoseRangeIsRefused_IsRead()
+    {
+        using var bucket = new FakeBucket(static _ => BucketAnswer.Error(416, "InvalidRange", "It is empty."));
+        using var store = Minio.Open(bucket.Url);
+
+        store.Read("h/history").Should().NotBeNull().And.BeEmpty();
+    }
+
+    /// <summary>.NET's MD5 is that of OpenSSL, which a host in FIPS mode lacks.</summary>
+    [Fact]
+    public void Stores_DoNotUseTheMd5OfTheHost()
+    {
+        using var file = new PEReader(File.OpenRead(typeof(ArchiveUrl).Assembly.Location));
+        var metadata = file.GetMetadataReader();
+
+        var types = metadata.TypeReferences.Select(type => metadata.GetString(metadata.GetTypeReference(type).Name));
+
+        types.Should().Contain(nameof(AmazonS3Client)).And.NotContain(nameof(MD5));
     }
 
     [Theory]

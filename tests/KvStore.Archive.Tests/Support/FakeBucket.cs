@@ -75,12 +75,14 @@ internal sealed class FakeBucket : IDisposable
             await reader.ReadBlockAsync(body);
         var request = new BucketRequest(headers, new string(body));
         Requests.Enqueue(request);
-        var (status, text, type) = _answer(request);
+        var answer = _answer(request);
+        var (status, text, type) = answer;
+        var tag = answer.ETag is null ? "" : $"ETag: {answer.ETag}\r\n";
         await stream.WriteAsync(
             Encoding.Latin1.GetBytes(
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"HTTP/1.1 {status} Answer\r\nConnection: close\r\nContent-Type: {type}\r\nContent-Length: {text.Length}\r\n\r\n{text}"
+                    $"HTTP/1.1 {status} Answer\r\nConnection: close\r\n{tag}Content-Type: {type}\r\nContent-Length: {text.Length}\r\n\r\n{text}"
                 )
             )
         );
@@ -93,6 +95,8 @@ internal sealed record BucketAnswer(int Status, string Body, string Type = "appl
 {
     public static BucketAnswer EmptyList { get; } =
         new(200, "<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>");
+
+    public string? ETag { get; init; }
 
     public static BucketAnswer Error(int status, string code, string message) =>
         new(status, $"<Error><Code>{code}</Code><Message>{WebUtility.HtmlEncode(message)}</Message></Error>");

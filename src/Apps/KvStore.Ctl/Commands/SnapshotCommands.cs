@@ -9,13 +9,13 @@ internal static class SnapshotCommands
     private static Flag<bool> VerifyFlag =>
         Flag.Boolean(
             "--verify",
-            "Fail if a restore would refuse the file: check its SHA-256 and all records (KvStore only)"
+            "Fail if a restore would refuse the file: also check all records, and require a SHA-256 (KvStore only)"
         );
 
     public static CtlCommand Save { get; } =
         new("save", "Stores an etcd node backend snapshot to a given file", "<filename>")
         {
-            Flags = () => [FormatFlag],
+            Flags = () => [SnapshotOrigin.AllowOldFlag, FormatFlag],
             // The time depends on the size of the data, so only an explicit timeout applies.
             HasTimeout = false,
             Effect = Effect.ReadsMuch,
@@ -48,15 +48,8 @@ internal static class SnapshotCommands
                 ExitCode.BadFeature,
                 $"unsupported snapshot format {GoText.Quote(call.Value(FormatFlag))}; use etcd"
             );
-        if (call.Endpoints.Count != 1)
-        {
-            throw CtlException.BadArguments(
-                "snapshot must be requested to one selected node, not multiple ["
-                    + string.Join(' ', call.Endpoints)
-                    + "]"
-            );
-        }
 
+        using var origin = await SnapshotOrigin.ChooseAsync(call);
         using var limit = call.Limited(
             call.IsGiven(GlobalFlags.CommandTimeoutFlag)
                 ? GlobalFlags.CommandTimeout(call.Line)
@@ -66,7 +59,7 @@ internal static class SnapshotCommands
         var version = "";
         try
         {
-            version = await SnapshotDownload.SaveAsync(call.Client, target, call.Progress, limit.Token);
+            version = await SnapshotDownload.SaveAsync(origin.Client, target, call.Progress, limit.Token);
         }
         catch (Exception failed) when (failed is DirectoryNotFoundException or UnauthorizedAccessException)
         {
@@ -89,6 +82,8 @@ internal static class SnapshotCommands
             throw new CtlException(ExitCode.Interrupted, "context deadline exceeded");
         }
 
+        if (origin.Doubt is { } doubt)
+            call.Errors.Write(GoText.Of($"warning: {TopText.Printable(doubt)}, so the snapshot may be old\n"));
         // These lines would damage a snapshot that goes to standard output.
         var messages = OutputFiles.DescriptorOf(target) == OutputDescriptor.Output ? call.Errors : call.Output;
         messages.Write($"Snapshot saved at {call.Arguments[0]}\n");
@@ -101,12 +96,11 @@ internal static class SnapshotCommands
         call.RequireArguments(1, "snapshot status requires exactly one argument");
         call.Printer.Snapshot(SnapshotReading.WithProgress(call, "stat", source =>
             {
-                if (call.Value(VerifyFlag))
-                {
+                // etcd's own database file has no checksum, and etcdutl shows its status too.
+                if (!source.IsBareDatabase || call.Value(VerifyFlag))
                     SnapshotReading.CheckSum(source, call.Arguments[0], remedy: "take another copy");
+                if (call.Value(VerifyFlag))
                     SnapshotRestore.Verify(source, bump: 0);
-                }
-
                 return SnapshotStatus.Of(source, CountOptions(call.Environment.SortSpace));
             }));
         return Task.CompletedTask;

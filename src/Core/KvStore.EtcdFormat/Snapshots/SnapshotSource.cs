@@ -36,6 +36,9 @@ public sealed class SnapshotSource
 
     public bool HasSum => _file.Length % SectorBytes == SnapshotImage.SumBytes;
 
+    /// <summary>True if no hash, and no part of one, follows the last page, as in etcd's own database.</summary>
+    public bool IsBareDatabase => _file.Length % SectorBytes == 0;
+
     /// <summary>
     /// Opens a snapshot, or throws <see cref="StorageException"/> if the file is not one. The caller must close the
     /// file.

@@ -10,7 +10,7 @@ internal static class SplitChecks
 {
     private const string Advice =
         "Check that each member has its disk mounted: a member that starts without it can begin an empty cluster. "
-        + "Stop the writers, and save a snapshot of each part with `kvctl snapshot save FILE`. A recovery raises the revision, so the higher one need not have the later writes. "
+        + "Stop the writers, and save a snapshot of each part with `kvctl snapshot save FILE --allow-old`. A recovery raises the revision, so the higher one need not have the later writes. "
         + "Then stop the servers whose data you do not want, and move that data aside. Those that were members must join again with an empty data directory.";
 
     private const string AdviceDuringSplit =
