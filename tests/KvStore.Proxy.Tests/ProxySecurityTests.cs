@@ -30,17 +30,19 @@ public sealed class ProxySecurityTests(Members members) : IDisposable
             reader = await LogInAsync(proxy, "reader"),
             guest = await LogInAsync(proxy, "guest");
         using TestWatches ofRoot = root.Watches(),
-            ofReader = reader.Watches();
+            ofReader = reader.Watches(),
+            secondOfRoot = root.Watches();
         (await reader.GetAsync("secret", serializable: true)).Should().Be("secret=1");
         await ofRoot.CreateAsync("secret");
         await ofReader.CreateAsync("secret");
+        await secondOfRoot.CreateAsync("secret");
 
         foreach (var (stranger, error) in new[] { (guest, Denied), (proxy.Client, NoUser) })
         {
             using var stream = stranger.Watches();
             (await StatusOfAsync(stranger.GetAsync("secret", serializable: true))).Message.Should().Be(error);
             (await stream.CreateAsync("secret")).CancelReason.Should().EndWith(error);
-            (await proxy.MetricAsync("kvstore_proxy_watchers")).Should().Be(2);
+            (await proxy.MetricAsync("kvstore_proxy_watchers")).Should().Be(3);
         }
 
         (await proxy.MetricAsync("etcd_grpc_proxy_watchers_coalescing_total")).Should().Be(1);
@@ -49,11 +51,46 @@ public sealed class ProxySecurityTests(Members members) : IDisposable
         await EtcdctlAsync(proxy.Address, "--user=root:root", "user", "revoke-role", "reader", "reader");
         (await StatusOfAsync(reader.GetAsync("secret", serializable: true))).Message.Should().Be(Denied);
 
-        // Restart the member, so that the proxy must resume its watches. The user who has lost the permission must not
-        // resume with the token of another user who shared the watch.
+        if (server == Ours)
+            (await StatusOfAsync(ofReader.NextAsync())).Message.Should().Be(Denied);
+
+        // Restart the member, so that the proxy must resume its watches. The restart also ends their tokens.
         await member.KillAsync();
         member.Start();
-        (await StatusOfAsync(ofReader.NextAsync())).Message.Should().StartWith("grpc-proxy: cannot resume a watch");
+        var open = server == Ours ? ofRoot : ofReader;
+        (await StatusOfAsync(open.NextAsync())).Message.Should().StartWith("grpc-proxy: cannot resume a watch");
+    }
+
+    [Theory, InlineData("root", "reader"), InlineData("reader", "root")]
+    public async Task Watcher_WhosePermissionEnds_IsCanceled_AndOthersOfItsKeyAndOfItsStreamGoOn(
+        string first,
+        string second
+    )
+    {
+        using var member = await Members.StartAsync(Ours, _folder.Combine("data"));
+        await using var proxy = await RunningProxy.GrpcAsync(member.Endpoint);
+        using var anonymous = proxy.Client.Watches();
+        await anonymous.CreateAsync("secret");
+        await EnableUsersAsync(proxy.Client);
+        using TestClient root = await LogInAsync(proxy, "root"),
+            reader = await LogInAsync(proxy, "reader");
+        await EtcdctlAsync(proxy.Address, "--user=root:root", "role", "grant-permission", "reader", "read", "other");
+        using TestWatches ofRoot = root.Watches(),
+            ofReader = reader.Watches();
+        foreach (var user in new[] { first, second })
+            await (user == "root" ? ofRoot : ofReader).CreateAsync("secret");
+        await ofReader.CreateAsync("other");
+
+        await EtcdctlAsync(proxy.Address, "--user=root:root", "role", "revoke-permission", "reader", "secret");
+        var secret = await root.PutAsync("secret");
+
+        (await StatusOfAsync(anonymous.NextAsync())).Message.Should().Be(Denied);
+        var canceled = await ofReader.NextAsync();
+        (canceled.WatchId, canceled.Canceled).Should().Be((0L, true));
+        canceled.CancelReason.Should().EndWith(Denied);
+        var other = await root.PutAsync("other");
+        (await ofReader.ReadUpToAsync(other)).Should().Equal(other);
+        (await ofRoot.ReadUpToAsync(secret)).Should().Equal(secret);
     }
 
     [Fact]
@@ -123,7 +160,9 @@ public sealed class ProxySecurityTests(Members members) : IDisposable
         (await EtcdctlAsync($"https://{gateway.Address}", [.. Dialing("root"), "get", "secret"]))
             .Should()
             .Be("secret\n1\n");
-        (await StatusOfAsync(named.GetAsync("secret"))).Message.Should().Be(Denied);
+        (await StatusOfAsync(named.GetAsync("secret"))).Message.Should().Be(server == Ours ? NoUser : Denied);
+        if (server == Ours)
+            (await StatusOfAsync(named.GrantAsync())).Message.Should().Be(NoUser);
         await Awaiting(() => RunningProxy.GrpcAsync(secure, Dialing("root")))
             .Should()
             .ThrowAsync<StartException>()

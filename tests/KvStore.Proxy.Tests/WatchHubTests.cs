@@ -104,6 +104,24 @@ public sealed class WatchHubTests
     }
 
     [Fact]
+    public void PausedWatchers_ThatAreDenied_AreCanceled_AndTheLastEndsItsStream()
+    {
+        var hub = new WatchHub(_options);
+        var client = hub.Open();
+        hub.OnEnded(Create(hub, client, "a", 0, now: 5)!, failure: null);
+        hub.OnEnded(Create(hub, client, "b", 0, now: 5)!, failure: null);
+        var paused = hub.PausedOf(client);
+
+        hub.OnDenied(paused[0]);
+        Read(client)[^1].CancelReason.Should().EndWith("etcdserver: permission denied");
+        client.Outcome.Task.IsCompleted.Should().BeFalse();
+
+        hub.OnDenied(paused[1]);
+        client.Outcome.Task.Exception!.InnerException!.Message.Should().Contain("etcdserver: permission denied");
+        hub.Figures.Watchers.Should().Be(0);
+    }
+
+    [Fact]
     public void Watchers_AboveTheLimits_AreRefusedUntilOneEnds()
     {
         var hub = new WatchHub(_options with { WatchersMax = 1, WatchKeyBytesMax = 10 });

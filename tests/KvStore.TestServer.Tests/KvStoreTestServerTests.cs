@@ -29,6 +29,17 @@ public sealed class KvStoreTestServerTests : ServerFixture
     }
 
     [Fact]
+    public async Task WebPage_OfAnotherOrigin_IsRefused()
+    {
+        using var page = new HttpClient { DefaultRequestHeaders = { { "Origin", "https://stranger.example" } } };
+        using var put = new StringContent("""{"key":"aw=="}""");
+
+        using var answer = await page.PostAsync(new Uri($"{Server.Endpoint}/v3/kv/put"), put);
+
+        answer.StatusCode.Should().Be(HttpStatusCode.Forbidden);
+    }
+
+    [Fact]
     public Task Start_PortInUse_NamesTheAddress() =>
         Awaiting(() => KvStoreTestServer.StartAsync(new KvStoreTestServerOptions { Port = Port }))
             .Should()

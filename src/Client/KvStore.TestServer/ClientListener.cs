@@ -49,8 +49,9 @@ internal sealed class ClientListener : IAsyncDisposable
             new JsonGateway(grpc),
             grpc.Options.Answers
         );
+        var access = new AccessControl(services, new AccessOptions());
         _application = builder.Build();
-        _application.UseGrpc(grpc).Run(http.AnswerAsync);
+        _application.UseGrpc(grpc).Run(context => access.InvokeAsync(context, http.AnswerAsync));
     }
 
     public Task StartAsync(CancellationToken cancellationToken) => _application.StartAsync(cancellationToken);

@@ -84,6 +84,7 @@ public sealed class KvNode : IKvNode, IRepairTarget, IDisposable
         var applyLane = new ApplyLane(platform, options, _stores, restored.Applier, MakeApplier, applyTo, Vitals);
         _watchLane = new WatchLane(
             new MvccWatchHistory(restored.Store.Mvcc),
+            () => _stores.AnnouncedAuth,
             options.WatchWith(prng.Fork()),
             platform.Trace
         )

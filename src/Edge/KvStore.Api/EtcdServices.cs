@@ -174,8 +174,16 @@ public sealed class EtcdServices : IDisposable
     /// <summary>For <see cref="GrpcMiddlewareOptions.Admit"/>.</summary>
     public GrpcStatus Admit(GrpcCall call) => _rules.Admit(call);
 
-    /// <summary>For <see cref="GrpcMiddlewareOptions.OnFinished"/>: records the call for the Top service.</summary>
-    public void Record(GrpcCall call, GrpcStatus status, long ended) => _recorder?.OnFinished(call, status, ended);
+    /// <summary>
+    /// For <see cref="GrpcMiddlewareOptions.OnFinished"/>: records the call for the Top service, and logs a refused
+    /// caller.
+    /// </summary>
+    public void Record(GrpcCall call, GrpcStatus status, long ended)
+    {
+        _recorder?.OnFinished(call, status, ended);
+        if (!status.IsOK)
+            Calls.Identity.OnRefused(call, status.Message);
+    }
 
     /// <summary>Call this with each tick if <see cref="ApiOptions.Memory"/> limits the keys.</summary>
     public void OnTick()

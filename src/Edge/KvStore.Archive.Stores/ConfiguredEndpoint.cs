@@ -1,4 +1,3 @@
-using System.Net;
 using Amazon.Runtime;
 
 namespace KvStore.Archive.Stores;
@@ -26,20 +25,14 @@ internal static class ConfiguredEndpoint
     }
 
     /// <summary>
-    /// Sends a client's requests to the endpoint. As in Go, 0.0.0.0 and [::] mean this machine, and this machine is
-    /// never reached through HTTP_PROXY. .NET would refuse those addresses, and ask the proxy for its own loopback.
+    /// Sends a client's requests to the endpoint. As in Go, 0.0.0.0 and [::] mean this machine; .NET would refuse them.
     /// </summary>
     public static void Use(ClientConfig config, string endpoint)
     {
         if (Uri.TryCreate(endpoint, UriKind.Absolute, out var url) && url.Host is "0.0.0.0" or "[::]")
-        {
-            url = new UriBuilder(url) { Host = "localhost" }.Uri;
-            endpoint = url.AbsoluteUri;
-        }
-
+            endpoint = new UriBuilder(url) { Host = "localhost" }
+                .Uri
+                .AbsoluteUri;
         config.ServiceURL = endpoint;
-        // A proxy without an address connects directly.
-        if (url is { IsLoopback: true })
-            config.SetWebProxy(new WebProxy());
     }
 }

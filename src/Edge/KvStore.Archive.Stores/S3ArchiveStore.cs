@@ -326,6 +326,7 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
     private T Call<T>(string act, string name, Func<CancellationTokenSource, Task<T>> call)
     {
         using var limit = new CancellationTokenSource(_answerTimeMax);
+        var route = OutboundProxy.Follow();
         try
         {
             return call(limit).GetAwaiter().GetResult();
@@ -334,6 +335,9 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
         {
             // Catch every type: the SDK does not wrap the exceptions of sockets, TLS, XML and credential sources.
             var reason = limit.IsCancellationRequested ? "no answer in time" : FailureText.Of(failed, _secrets);
+            // Only the store itself gives its answers a request ID.
+            if (failed is not AmazonServiceException { RequestId.Length: > 0 })
+                reason += route.Value;
             throw new StorageException(
                 KindOf(failed, act),
                 $"cannot {act} s3://{_url.Bucket}/{_url.Prefix}{name}: {reason}"

@@ -248,18 +248,24 @@ public sealed class PasswordTests
         var time = new FakeTimeProvider();
         var log = new RecordingLogger();
         await using var host = await ApiHost.StartAsync(new ApiOptions { Time = time, Logger = log });
-        var identity = host.Services.Calls.Identity;
+        var refusals = host.Services.Calls.Identity.Log;
+        var request = new Microsoft.AspNetCore.Http.DefaultHttpContext();
+        request.Connection.RemoteIpAddress = System.Net.IPAddress.Parse("::ffff:192.0.2.7");
+        request.Connection.RemotePort = 40000;
 
         for (var i = 0; i < 1000; i++)
-            identity.LogRefusal("guest", AuthRefusalReason.UnknownUser);
+            refusals.Write(request, AuthRefusalReason.UnknownUser, "guest", certificate: "");
+        refusals.Write(request, AuthRefusalReason.WrongPassword, "root", certificate: "shop");
         time.Advance(LogThrottle.Interval);
-        identity.LogRefusal("root", AuthRefusalReason.WrongPassword);
+        refusals.Write(request, AuthRefusalReason.UnknownUser, "other", certificate: "");
 
+        const string Start = "Warning: invalid authentication was requested remote-addr=192.0.2.7:40000";
         log.Lines.Select(static line => line.Text)
             .Should()
             .Equal(
-                "Warning: invalid authentication was requested user=guest reason=UnknownUser refused=1",
-                "Warning: invalid authentication was requested user=root reason=WrongPassword refused=1001"
+                $"{Start} user=guest reason=UnknownUser refused=1",
+                $"{Start} user=root common-name=shop reason=WrongPassword refused=1",
+                $"{Start} user=other reason=UnknownUser refused=1001"
             );
     }
 

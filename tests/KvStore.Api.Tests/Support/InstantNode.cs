@@ -34,7 +34,7 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
         _applier = new Applier(_keys, _store, new ApplierOptions(), this);
         _applier.Leases.Promote(default, TimeSpan.Zero);
         var watching = new WatchLaneOptions { Prng = new Prng(2), CancelInterval = TimeSpan.Zero };
-        _watch = new WatchLane(new MvccWatchHistory(_keys), watching, this);
+        _watch = new WatchLane(new MvccWatchHistory(_keys), () => Auth, watching, this);
         _watch.Attach(this);
         Status = new NodeStatus
         {

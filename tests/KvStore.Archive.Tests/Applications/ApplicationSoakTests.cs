@@ -75,7 +75,7 @@ public sealed class ApplicationSoakTests(ITestOutputHelper output)
     public async Task Patroni_WithOnlyACertificate_SwitchesOver()
     {
         LocalKubernetes.SkipUnlessAskedFor();
-        using var cluster = await ProcessCluster.StartWithTlsAsync(3);
+        using var cluster = await ProcessCluster.StartWithTlsAsync(3, "--json-cert-users=patroni");
         await TestCertificates.MakeAsync(cluster.Certificates, "client", "patroni");
         string[] commands =
         [

@@ -68,7 +68,12 @@ public sealed class GatewayAuthTests
     {
         using var folder = new TestFolder();
         using var etcd = ServerProcess.OneMember(Checkout.Etcd, folder.Combine("etcd"), "--bcrypt-cost=4");
-        using var ours = ServerProcess.OneMember(Checkout.Server, folder.Combine("ours"), "--bcrypt-cost=4");
+        using var ours = ServerProcess.OneMember(
+            Checkout.Server,
+            folder.Combine("ours"),
+            "--bcrypt-cost=4",
+            "--cors=*"
+        );
         etcd.Start();
         ours.Start();
         await etcd.UntilReadyAsync();

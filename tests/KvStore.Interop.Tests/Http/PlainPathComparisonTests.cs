@@ -73,7 +73,7 @@ public sealed class PlainPathComparisonTests
     {
         using var folder = new TestFolder();
         using var etcd = ServerProcess.OneMember(Checkout.Etcd, folder.Combine("etcd"));
-        using var ours = ServerProcess.OneMember(Checkout.Server, folder.Combine("ours"));
+        using var ours = ServerProcess.OneMember(Checkout.Server, folder.Combine("ours"), "--cors=*");
         etcd.Start();
         ours.Start();
         await etcd.UntilReadyAsync();

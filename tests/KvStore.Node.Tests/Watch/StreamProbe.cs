@@ -45,7 +45,7 @@ internal sealed class StreamProbe(WatchFixture fixture, WatchStreamId id) : IWat
 
     public void GiveUp() => IsGivenUp = true;
 
-    public void Fail() => throw new InvalidOperationException("the history of these tests is always readable");
+    public void Fail(Protocol.EtcdError failure) => throw new InvalidOperationException(failure.Text);
 
     public void Flush()
     {

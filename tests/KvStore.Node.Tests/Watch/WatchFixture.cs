@@ -16,7 +16,12 @@ internal sealed class WatchFixture : ILane<WatchMessage>, ITraceSink
     public WatchFixture(WatchLaneOptions? options = null, RealStore? real = null)
     {
         Store = new ModelStore();
-        Lane = new WatchLane(real?.History ?? Store, options ?? new WatchLaneOptions { Prng = new Prng(1) }, this);
+        Lane = new WatchLane(
+            real?.History ?? Store,
+            static () => StateMachine.AuthTable.Empty,
+            options ?? new WatchLaneOptions { Prng = new Prng(1) },
+            this
+        );
         Lane.Attach(this);
     }
 

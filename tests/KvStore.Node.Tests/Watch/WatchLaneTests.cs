@@ -443,7 +443,7 @@ public sealed class WatchLaneTests
 
         public void GiveUp() { }
 
-        public void Fail() { }
+        public void Fail(Protocol.EtcdError failure) { }
     }
 
     private StreamProbe OpenStreamAfterCompaction()

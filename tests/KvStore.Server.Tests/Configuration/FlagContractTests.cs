@@ -29,9 +29,14 @@ public sealed class FlagContractTests : IDisposable
     public void Flag_OfEtcd_IsTakenFromEveryPlaceThatEtcdTakesItFrom(string name, string byDefault, string key)
     {
         var flag = ServerOptions.Flags.Find(name);
-        // KvStore flushes its store less often than etcd writes a snapshot, and its help shows the number that applies.
-        var shown =
-            name == "snapshot-count" ? $"{new Node.NodeOptions { DataDirectory = "" }.FlushAfterEntries}" : byDefault;
+        var shown = name switch
+        {
+            // KvStore flushes its store less often than etcd writes a snapshot, and shows the number that applies.
+            "snapshot-count" => $"{new Node.NodeOptions { DataDirectory = "" }.FlushAfterEntries}",
+            // etcd's default admits every web page (difference 82).
+            "cors" => "",
+            _ => byDefault,
+        };
         (flag?.Name, flag?.Default).Should().Be((name, shown));
         var value = ValueFor(flag!);
         ServerCommandLine.Read([$"--{name}={value}"]).Values[name].Should().Be(value);

@@ -24,7 +24,7 @@ public sealed class SharedSettingsTests : IDisposable
             --audit-log=stdout --audit-policy-file={policy} --audit-log-on-failure=refuse
             --auto-compaction-mode=revision --auto-compaction-retention=9 --corrupt-check-time=9h
             --archive-url=file:///archive --archive-key-file={key} --archive-retention=0 --archive-interval=9s
-            --heartbeat-interval=9 --election-timeout=90 --pre-vote=false
+            --heartbeat-interval=9 --election-timeout=90 --pre-vote=false --json-cert-users=shop,patroni
             """;
 
         var changed = Read(flags.Split([' ', '\n']), []);
@@ -34,6 +34,13 @@ public sealed class SharedSettingsTests : IDisposable
         var variables = changed.ToDictionary(static setting => setting.Variable, static setting => setting.Value);
         Read([], variables).Should().Equal(changed);
     }
+
+    [Fact]
+    public void JsonCertUsers_WithAWildcard_IsRefused() =>
+        Invoking(() => Read(["--json-cert-users=shop,*"], []))
+            .Should()
+            .Throw<ConfigurationException>()
+            .WithMessage("*json-cert-users*there is no wildcard*");
 
     [Theory]
     [InlineData("file:///archive/", "file:///archive")]

@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.Security;
-using System.Net.WebSockets;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using System.Text.Json.Nodes;
@@ -14,8 +13,9 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// A client certificate logs in over JSON as it does over gRPC, but never for a web page or behind the gRPC proxy. The
-/// user "shop" may use the keys below "shop/", "root" has the password "secret", and "stranger" is no user.
+/// A listed client certificate logs in over JSON as it does over gRPC, but never for a web page or behind the gRPC
+/// proxy. The user "shop" may use the keys below "shop/", "root" has the password "secret", and "stranger" is no user.
+/// These three are listed. "admin" has the role root, and is not listed.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class GatewayTlsTests : IAsyncLifetime
@@ -37,16 +37,19 @@ public sealed class GatewayTlsTests : IAsyncLifetime
         _cluster = await ProcessCluster.StartWithTlsAsync(
             1,
             "--bcrypt-cost=4",
+            "--json-cert-users=root,shop,stranger",
             $"--client-crl-file={RevocationList}",
             $"--audit-log={_folder.Combine("audit.log")}"
         );
-        foreach (var name in new[] { "root", "shop", "stranger" })
+        foreach (var name in new[] { "root", "shop", "stranger", "admin" })
             await TestCertificates.MakeAsync(_cluster.Certificates, "client", name);
         var range = $$"""{"permType":"READWRITE","key":"{{Base64("shop/")}}","range_end":"{{Base64("shop0")}}"}""";
         (string Path, string Body)[] steps =
         [
             ("user/add", """{"name":"root","password":"secret"}"""),
             ("user/grant", """{"user":"root","role":"root"}"""),
+            ("user/add", """{"name":"admin","options":{"no_password":true}}"""),
+            ("user/grant", """{"user":"admin","role":"root"}"""),
             ("user/add", """{"name":"shop","options":{"no_password":true}}"""),
             ("role/add", """{"name":"shop"}"""),
             ("role/grant", $$"""{"name":"shop","perm":{{range}}}"""),
@@ -93,6 +96,101 @@ public sealed class GatewayTlsTests : IAsyncLifetime
         (await PutAsync("stranger", "shop/a")).Should().Be(Denied);
         foreach (var header in new[] { "X-Forwarded-Client-Cert", "X-Remote-User", "Grpc-Metadata-User" })
             (await PutAsync("stranger", "shop/a", (header, "root"))).Should().Be(Denied, header);
+    }
+
+    /// <summary>A proxy that ends TLS shows such a certificate for every caller.</summary>
+    [Theory]
+    [InlineData("admin")]
+    [InlineData("nameless")]
+    public async Task Certificate_ThatIsNotListed_IdentifiesNobody_AndItsCallerNeedsAPassword(string certificate)
+    {
+        await MakeNamelessAsync();
+        using var http = Client(_cluster, certificate);
+        (string Path, string Body)[] calls =
+        [
+            ("kv/put", Put("shop/a")),
+            ("kv/range", Put("shop/a")),
+            ("lease/grant", """{"TTL":60}"""),
+            ("lease/leases", "{}"),
+            ("cluster/member/list", "{}"),
+            ("maintenance/status", "{}"),
+            ("lock/lock", $$"""{"name":"{{Base64("lock")}}"}"""),
+            ("auth/disable", "{}"),
+        ];
+
+        foreach (var (path, body) in calls)
+            OutcomeOf((await PostAsync(http, Member, "/v3/" + path, body)).Body).Should().Be(NoUser, path);
+        (await PutBySocketAsync(certificate, "shop/a", origin: null)).Should().Be(NoUser);
+        var status = await PostAsync(http, Member, "/v3/auth/status", "{}");
+        OutcomeOf(status.Body).Should().Be(certificate == "admin" ? NoUser : "OK", "etcd refuses a named certificate");
+        await Member.UntilLoggedAsync("--json-cert-users");
+
+        var login = await PostAsync(http, Member, "/v3/auth/authenticate", """{"name":"root","password":"secret"}""");
+        var token = (string)JsonNode.Parse(login.Body)!["token"]!;
+        (await PutAsync(certificate, "shop/a", ("Authorization", token))).Should().Be("OK");
+        (await PutByGrpcAsync(Member, "admin", [])).Should().Be("OK");
+    }
+
+    [Fact]
+    public async Task Refusals_AreLoggedWithTheCallersAddressAndName()
+    {
+        await PutByGrpcAsync(Member, "stranger", []);
+        await PutAsync("shop", "other");
+        await PutAsync("admin", "other");
+        await PutAsync("shop", "other", ("Authorization", "wrong"));
+        await Member.TerminateAsync();
+
+        var lines = Member
+            .Process.Errors.Split('\n')
+            .Where(static line => line.Contains("\"remote-addr\"", StringComparison.Ordinal));
+        var refusals = lines
+            .Select(static line => JsonNode.Parse(line)!)
+            .Where(static line => line["reason"] is not null)
+            .ToList();
+        refusals
+            .Select(static line => (string?)line["remote-addr"])
+            .Should()
+            .AllSatisfy(static address => address.Should().StartWith("127.0.0.1:"));
+        refusals
+            .Select(static line => $"{line["reason"]}: {line["user"]} by {line["common-name"]}")
+            .Should()
+            .BeEquivalentTo(
+                "UnknownUser: stranger by stranger",
+                "PermissionDenied: shop by shop",
+                "CertificateNotListed:  by admin",
+                "InvalidToken:  by shop"
+            );
+    }
+
+    [Fact]
+    public async Task Watches_WhenAuthenticationIsSwitchedOn_GoOnOnlyWithACertificateThatLogsIn()
+    {
+        using var root = Client(_cluster, "root");
+        await PostAsync(root, Member, "/v3/auth/disable", "{}");
+        using var allowed = await WatchAsync("shop");
+        using var unknown = await WatchAsync("stranger");
+        using var unlisted = await WatchAsync("admin");
+
+        await PostAsync(root, Member, "/v3/auth/enable", "{}");
+        (await PutAsync("root", "shop/a")).Should().Be("OK");
+
+        (await allowed.ReceiveAsync()).Should().Contain(Base64("shop/a"));
+        (await unknown.ReceiveAsync()).Should().Contain(Denied);
+        (await unlisted.ReceiveAsync()).Should().Contain(Denied);
+    }
+
+    /// <summary>Browsers open a WebSocket over HTTP/2 if the server announces that, and do not fall back.</summary>
+    [Fact]
+    public async Task WebSocket_OverHttp2_ServesAWatch_UntilItsUserIsDeleted()
+    {
+        using var watch = await WatchAsync("shop", HttpVersion.Version20);
+
+        (await PutAsync("root", "shop/a")).Should().Be("OK");
+        (await watch.ReceiveAsync()).Should().Contain(Base64("shop/a"));
+        using var root = Client(_cluster, "root");
+        await PostAsync(root, Member, "/v3/auth/user/delete", """{"name":"shop"}""");
+
+        (await watch.ReceiveAsync()).Should().Contain(Denied);
     }
 
     [Fact]
@@ -147,8 +245,11 @@ public sealed class GatewayTlsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task WebSocket_OfAPage_IsNoUser() =>
+    public async Task WebSocket_OfAPage_IsNoUser()
+    {
         (await PutBySocketAsync("root", "shop/a", Page)).Should().Be(NoUser);
+        (await PutBySocketAsync("root", "shop/a", Page, HttpVersion.Version20)).Should().Be(NoUser);
+    }
 
     /// <summary>Over HTTP/2, a page's script can send the bytes of a gRPC call.</summary>
     [Fact]
@@ -175,15 +276,12 @@ public sealed class GatewayTlsTests : IAsyncLifetime
     public async Task Proxies_LendNobodyTheirCertificate()
     {
         // The gRPC proxy refuses to start with a named certificate, so root's takes the place of a nameless one.
-        const string Nameless =
-            "req -x509 -CA ca.crt -CAkey ca.key -key root.key -subj /O=proxy -addext basicConstraints=CA:FALSE -out proxy.crt";
-        var made = await ChildProcess.RunAsync("env", ["-C", _cluster.Certificates, "openssl", .. Nameless.Split(' ')]);
-        made.ExitCode.Should().Be(0, made.Errors);
+        await MakeNamelessAsync();
         var proxy = StartProxy(
             "grpc-proxy",
             $"--endpoints={_cluster.Url(Member)}",
             $"--cacert={Pem("ca.crt")}",
-            $"--cert={Pem("proxy.crt")}",
+            $"--cert={Pem("nameless.crt")}",
             $"--key={Pem("root.key")}",
             $"--cert-file={Pem("m1.crt")}",
             $"--key-file={Pem("m1.key")}"
@@ -191,7 +289,7 @@ public sealed class GatewayTlsTests : IAsyncLifetime
         var gateway = StartProxy("gateway", $"--endpoints={Member.Endpoint}");
         await proxy.UntilLoggedAsync("started gRPC proxy");
         await gateway.UntilLoggedAsync("ready to proxy client requests");
-        File.Copy(Pem("root.crt"), Pem("proxy.crt"), overwrite: true);
+        File.Copy(Pem("root.crt"), Pem("nameless.crt"), overwrite: true);
 
         using var shop = Client(_cluster, "shop");
         (await PutByGrpcAsync(proxy, "stranger", [])).Should().Be(NoUser);
@@ -234,6 +332,16 @@ public sealed class GatewayTlsTests : IAsyncLifetime
         return (response.StatusCode, await response.Content.ReadAsStringAsync());
     }
 
+    /// <summary>Makes a certificate without a common name, for root's key.</summary>
+    private async Task MakeNamelessAsync()
+    {
+        const string Words =
+            "req -x509 -CA ca.crt -CAkey ca.key -key root.key -subj /O=proxy -addext basicConstraints=CA:FALSE -out nameless.crt";
+        var made = await ChildProcess.RunAsync("env", ["-C", _cluster.Certificates, "openssl", .. Words.Split(' ')]);
+        made.ExitCode.Should().Be(0, made.Errors);
+        File.Copy(Pem("root.key"), Pem("nameless.key"));
+    }
+
     private ServerProcess StartProxy(string command, params string[] flags)
     {
         var port = FreePorts.Take(1)[0];
@@ -252,22 +360,22 @@ public sealed class GatewayTlsTests : IAsyncLifetime
         return OutcomeOf((await PostAsync(http, Member, "/v3/kv/put", Put(key))).Body);
     }
 
-    private async Task<string> PutBySocketAsync(string certificate, string key, string? origin)
+    private async Task<string> PutBySocketAsync(string certificate, string key, string? origin, Version? version = null)
     {
-        using var limit = new CancellationTokenSource(Timeouts.Usual);
-        using var http = Client(_cluster, certificate);
-        using var socket = new ClientWebSocket();
-        if (origin is not null)
-            socket.Options.SetRequestHeader("Origin", origin);
-        await socket.ConnectAsync(new Uri($"wss://{Member.Endpoint}/v3/kv/put"), http, limit.Token);
-        await socket.SendAsync(
-            Encoding.UTF8.GetBytes(Put(key)),
-            WebSocketMessageType.Text,
-            endOfMessage: true,
-            limit.Token
-        );
-        using var answer = new StreamReader(WebSocketStream.CreateReadableMessageStream(socket));
-        return OutcomeOf(await answer.ReadToEndAsync(limit.Token));
+        var url = $"wss://{Member.Endpoint}/v3/kv/put";
+        using var socket = await JsonWebSocket.OpenAsync(Client(_cluster, certificate), url, origin, version);
+        await socket.SendAsync(Put(key));
+        return OutcomeOf(await socket.ReceiveAsync());
+    }
+
+    /// <summary>Watches the key shop/a over a WebSocket.</summary>
+    private async Task<JsonWebSocket> WatchAsync(string certificate, Version? version = null)
+    {
+        var url = $"wss://{Member.Endpoint}/v3/watch";
+        var socket = await JsonWebSocket.OpenAsync(Client(_cluster, certificate), url, origin: null, version);
+        await socket.SendAsync($$"""{"create_request":{{Put("shop/a")}}}""");
+        (await socket.ReceiveAsync()).Should().Contain("created").And.NotContain("canceled");
+        return socket;
     }
 
     private async Task<string> PutByGrpcAsync(ServerProcess server, string certificate, Metadata headers)

@@ -12,6 +12,77 @@ namespace KvStore.Server.Tests;
 public sealed class WebPageTests
 {
     private const string Listed = "http://listed.example:8080";
+    private const string Foreign = "https://stranger.example";
+    private const string Firefox = "Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0";
+
+    [Fact]
+    public async Task DefaultMember_RefusesForeignPages_AndServesPrograms()
+    {
+        using var folder = new TestFolder();
+        var metrics = $"127.0.0.1:{FreePorts.Take(1)[0]}";
+        using var member = await StartAsync(
+            folder,
+            "--advertise-client-urls=http://store.example:2379",
+            $"--listen-metrics-urls=http://{metrics}"
+        );
+
+        // After DNS rebinding, a page's origin is the host of its requests, and a GET has no origin.
+        const string Rebound = "stranger.example:2379";
+        (await PutAsync(member, "v3", Foreign)).Status.Should().Be(HttpStatusCode.Forbidden);
+        (await PutAsync(member, "v3", "http://127.0.0.1:8080")).Status.Should().Be(HttpStatusCode.Forbidden);
+        (await PutAsync(member, "v3", $"http://{Rebound}", Rebound)).Status.Should().Be(HttpStatusCode.Forbidden);
+        (await OpenSocketAsync(member, Foreign)).Should().Be(HttpStatusCode.Forbidden);
+        (await BrowseAsync(HttpMethod.Post, member.Endpoint, "/v3/kv/put")).Should().Be(HttpStatusCode.Forbidden);
+        (await BrowseAsync(HttpMethod.Get, member.Endpoint, "/debug/vars", Rebound))
+            .Should()
+            .Be(HttpStatusCode.Forbidden);
+        (await BrowseAsync(HttpMethod.Get, metrics, "/metrics", Rebound)).Should().Be(HttpStatusCode.Forbidden);
+        await member.UntilLoggedAsync("add its origin to --cors");
+
+        (await PutAsync(member, "v3", origin: null, Rebound))
+            .Body.Should()
+            .Contain("\"revision\":\"2\"", "it is the first write");
+        foreach (var name in new[] { member.Endpoint, "localhost:2379", "[::1]:2379", "store.example:2379" })
+            (await PutAsync(member, "v3", $"http://{name}", name)).Status.Should().Be(HttpStatusCode.OK, name);
+        (await OpenSocketAsync(member, $"http://{member.Endpoint}")).Should().Be(HttpStatusCode.SwitchingProtocols);
+        (await BrowseAsync(HttpMethod.Get, metrics, "/metrics")).Should().Be(HttpStatusCode.OK);
+    }
+
+    [Fact]
+    public async Task AnyPage_WithTheWildcard_IsServed()
+    {
+        using var folder = new TestFolder();
+        using var member = await StartAsync(folder, "--cors=*");
+
+        (await PutAsync(member, "v3", Foreign)).Status.Should().Be(HttpStatusCode.OK);
+        (await OpenSocketAsync(member, Foreign)).Should().Be(HttpStatusCode.SwitchingProtocols);
+    }
+
+    [Fact]
+    public async Task Page_IsServedOnlyWhileAuthenticationIsOn_AlsoOnAnOpenSocket()
+    {
+        using var folder = new TestFolder();
+        using var member = await StartAsync(folder, "--bcrypt-cost=4");
+        var kvctl = Kvctl.At(member.Endpoint);
+        foreach (var command in new[] { "put k v", "user add root:secret", "user grant-role root root", "auth enable" })
+            await kvctl.SucceedAsync(command.Split(' '));
+        using var login = await OpenAsync("auth/authenticate");
+        using var range = await OpenAsync("kv/range");
+        using var watch = await OpenAsync("watch");
+        await login.SendAsync("""{"name":"root","password":"secret"}""");
+        (await login.ReceiveAsync()).Should().Contain("token");
+
+        await kvctl.SucceedAsync("--user=root:secret", "auth", "disable");
+
+        await range.SendAsync("""{"key":"aw=="}""");
+        await watch.SendAsync("""{"create_request":{"key":"aw=="}}""");
+        (await range.ReceiveAsync()).Should().Contain("permission denied");
+        (await watch.ReceiveAsync()).Should().Contain("permission denied");
+        (await PutAsync(member, "v3", Foreign)).Status.Should().Be(HttpStatusCode.Forbidden);
+
+        Task<JsonWebSocket> OpenAsync(string path) =>
+            JsonWebSocket.OpenAsync(new HttpClient(), $"ws://{member.Endpoint}/v3/{path}", Foreign, version: null);
+    }
 
     [Fact]
     public async Task Page_OfAnotherOriginOrHost_NeitherWritesNorReads()
@@ -28,7 +99,7 @@ public sealed class WebPageTests
         member.Start();
         await member.UntilReadyAsync();
 
-        // A sandboxed frame has the origin "null". After DNS rebinding, a page has the server's own origin.
+        // A sandboxed frame has the origin "null".
         foreach (
             var origin in new[]
             {
@@ -36,7 +107,7 @@ public sealed class WebPageTests
                 "null",
                 "http://listed.example",
                 Listed + ".other.example",
-                $"http://{member.Endpoint}",
+                "http://127.0.0.1:8080",
             }
         )
         {
@@ -52,6 +123,31 @@ public sealed class WebPageTests
         (await PutAsync(member, "v3", Listed)).Body.Should().Contain("\"revision\":\"2\"", "it is the first write");
         (await PutAsync(member, "v3", origin: null)).Body.Should().Contain("\"revision\":\"3\"");
         (await OpenSocketAsync(member, Listed)).Should().Be(HttpStatusCode.SwitchingProtocols);
+    }
+
+    private static async Task<ServerProcess> StartAsync(TestFolder folder, params string[] flags)
+    {
+        var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"), flags);
+        member.Start();
+        await member.UntilReadyAsync();
+        return member;
+    }
+
+    /// <summary>Sends a browser's request that has no origin: a GET, or an old browser's form.</summary>
+    private static async Task<HttpStatusCode> BrowseAsync(
+        HttpMethod method,
+        string endpoint,
+        string path,
+        string? host = null
+    )
+    {
+        using var http = new HttpClient();
+        using var request = new HttpRequestMessage(method, new Uri($"http://{endpoint}{path}"));
+        request.Headers.Host = host;
+        request.Headers.UserAgent.ParseAdd(Firefox);
+        using var response = await http.SendAsync(request);
+        response.Headers.Contains("Access-Control-Allow-Origin").Should().BeFalse();
+        return response.StatusCode;
     }
 
     private static async Task<(HttpStatusCode Status, string Body)> PutAsync(

@@ -1,5 +1,6 @@
 using KvStore.Node;
 using KvStore.Primitives;
+using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
 
 namespace KvStore.Simulation;
@@ -200,7 +201,7 @@ internal sealed class WatchClient(NodeRun run, int number)
 
         public void GiveUp() { }
 
-        public void Fail()
+        public void Fail(EtcdError failure)
         {
             _client.World.Sometimes("a watch stream met damage");
             IsOver = true;

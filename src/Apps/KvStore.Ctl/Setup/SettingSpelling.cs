@@ -23,6 +23,7 @@ internal static class SettingSpelling
         {
             SettingsReport.ArchiveVariable => IsSameUrl(text, reported.Value),
             "ETCD_AUTH_TOKEN" => OptionsOf(text).SequenceEqual(OptionsOf(reported.Value)),
+            "ETCD_JSON_CERT_USERS" => NamesOf(text).SetEquals(NamesOf(effect)),
             SettingsReport.QuotaVariable => QuotaOf(text) is { } quota && quota == NumberOf(effect),
             "ETCD_AUTO_COMPACTION_RETENTION" when IsTime(effect) => IsSameTime(WithUnit(text, "h"), effect),
             "ETCD_AUTH_TOKEN_TTL" => IsSameTime(NumberOf(text) == 0 ? "5m" : WithUnit(text, "s"), effect),
@@ -53,6 +54,9 @@ internal static class SettingSpelling
         ArchiveUrl.TryParse(one) is { } url && ArchiveUrl.TryParse(other) is { } otherUrl && url.IsAlike(otherUrl);
 
     private static IEnumerable<string> OptionsOf(string text) => text.Split(',').Order(StringComparer.Ordinal);
+
+    private static HashSet<string> NamesOf(string list) =>
+        [.. list.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)];
 
     /// <summary>The parts of a path, without "." and repeated slashes. The root is an empty part.</summary>
     private static IEnumerable<string> StepsOf(string path) =>

@@ -35,6 +35,8 @@ internal sealed record AuthSettings
 
     public required int PasswordBytesMin { get; init; }
 
+    public required IReadOnlySet<string> JsonCertificateUsers { get; init; }
+
     public static AuthSettings Read(Settings settings)
     {
         var cost = settings.Get(BcryptCostFlag);
@@ -47,6 +49,7 @@ internal sealed record AuthSettings
             BcryptCost = isCost ? (int)cost : BcryptCostDefault,
             BcryptCostIsCorrected = !isCost,
             PasswordBytesMin = (int)Math.Min(settings.Get(AuthPasswordBytesMinFlag), int.MaxValue),
+            JsonCertificateUsers = JsonCertificateUsersOf(settings),
         };
         var (kind, parameters) = Split(settings.Get(AuthTokenFlag));
         if (kind.Length == 0)
@@ -57,6 +60,14 @@ internal sealed record AuthSettings
             "jwt" => Signed(common, FilesOf(parameters)) with { SignedLifetime = LifetimeOf(parameters) },
             _ => throw new ConfigurationException(Invalid),
         };
+    }
+
+    private static HashSet<string> JsonCertificateUsersOf(Settings settings)
+    {
+        var names = settings.Get(JsonCertUsersFlag).ToHashSet();
+        return names.Contains("*")
+            ? throw settings.Invalid(JsonCertUsersFlag, "there is no wildcard; list each common name")
+            : names;
     }
 
     private static (string Kind, Dictionary<string, string> Parameters) Split(string text)

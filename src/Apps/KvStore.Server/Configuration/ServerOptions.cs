@@ -239,12 +239,13 @@ internal sealed record ServerOptions(Settings Settings)
     public static readonly ServerFlag<string> TlsMaxVersionFlag = _tls.Text("tls-max-version", "", "Maximum TLS version: TLS1.2 or TLS1.3. Empty: the newest.");
     public required string TlsMaxVersion { get; init; }
 
-    public static readonly ServerFlag<string[]> CorsFlag = _users.List("cors", "*", "Origins of the web pages that may send HTTP requests (CORS). *: all.");
+    public static readonly ServerFlag<string[]> CorsFlag = _users.List("cors", "", "Origins of the web pages that may send HTTP requests (CORS). *: all. Empty: all while authentication is on, and otherwise none.");
     public IReadOnlyList<string> CorsOrigins { get; } = Settings.Get(CorsFlag);
 
     public static readonly ServerFlag<string[]> HostWhitelistFlag = _users.List("host-whitelist", "*", "Host names that HTTP requests without TLS may use. *: all.");
     public IReadOnlyList<string> HostNames { get; } = Settings.Get(HostWhitelistFlag);
 
+    public static readonly ServerFlag<string[]> JsonCertUsersFlag = _users.List("json-cert-users", "", "Common names of the client certificates that log in through the JSON gateway. Other callers need a password there. Never list a proxy's certificate.");
     public static readonly ServerFlag<string> AuthTokenFlag = _users.Text("auth-token", "simple", "Type of authentication tokens: 'simple', or 'jwt,sign-method=ES256,priv-key=file,pub-key=file,ttl=10m'.");
     public static readonly ServerFlag<ulong> AuthTokenTtlFlag = _users.Uint("auth-token-ttl", "300", "How many seconds a simple token is valid after its last use.");
     public static readonly ServerFlag<ulong> BcryptCostFlag = _users.Uint("bcrypt-cost", "10", "Cost of password hashes, 4 to 31. Each step doubles the time to log in.");

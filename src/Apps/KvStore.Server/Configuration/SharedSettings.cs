@@ -38,6 +38,7 @@ internal static class SharedSettings
             Row(AuthTokenTtlFlag, Time(options.Auth.SimpleLifetime)),
             Row(AuthPasswordBytesMinFlag, Number(options.Auth.PasswordBytesMin)),
             Row(BcryptCostFlag, Number(options.Auth.BcryptCost)),
+            Row(JsonCertUsersFlag, string.Join(',', options.Auth.JsonCertificateUsers.Order(StringComparer.Ordinal))),
             InputFile(ClientCrlFileFlag),
             InputFile(PeerCrlFileFlag),
             Row(AuditLogFlag, Presence(AuditLogFlag)),

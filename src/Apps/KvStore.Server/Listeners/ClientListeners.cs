@@ -92,7 +92,7 @@ internal sealed class ClientListeners : IAsyncDisposable
             options.ServesJson ? new JsonGateway(_middleware) : null,
             _middleware.Options.Answers
         );
-        _access = new AccessControl(options.HostNames, options.CorsOrigins);
+        _access = new AccessControl(services, AccessOf(options));
     }
 
     public static GrpcKestrelOptions Limits(ServerOptions options, string flag) =>
@@ -109,10 +109,13 @@ internal sealed class ClientListeners : IAsyncDisposable
                 ?? (flag == ClientUrls ? options.Memory.Streams() : GrpcKestrelOptions.StreamsDefault),
         };
 
-    public Task ShowMetricsAsync(StartProbes probes) =>
-        _options.ListenMetrics.Count == 0 || probes.TryHandOver(_http.AnswerMetricsAsync)
+    public Task ShowMetricsAsync(StartProbes probes)
+    {
+        RequestDelegate metrics = context => _access.RefusePagesAsync(context, _http.AnswerMetricsAsync);
+        return _options.ListenMetrics.Count == 0 || probes.TryHandOver(metrics)
             ? Task.CompletedTask
-            : ListenAsync(_options.ListenMetrics, MetricsUrls, pipeline => pipeline.Run(_http.AnswerMetricsAsync));
+            : ListenAsync(_options.ListenMetrics, MetricsUrls, pipeline => pipeline.Run(metrics));
+    }
 
     public async Task LetClientsInAsync()
     {
@@ -155,6 +158,18 @@ internal sealed class ClientListeners : IAsyncDisposable
         foreach (var listener in _open)
             await listener.DisposeAsync();
         _abort.Dispose();
+    }
+
+    private static AccessOptions AccessOf(ServerOptions options)
+    {
+        var flag = ServerOptions.AdvertiseClientUrlsFlag.Name;
+        var advertised = options.AdvertiseClient.Select(url => ServerUrl.Parse(flag, url).Host);
+        return new AccessOptions
+        {
+            Hosts = options.HostNames,
+            Origins = options.CorsOrigins,
+            OwnNames = [.. advertised, Environment.MachineName],
+        };
     }
 
     /// <summary>Closes the ports, and waits while a connection is open and there is a reason to wait.</summary>

@@ -34,6 +34,9 @@ internal sealed class PublishedStore(OpenStore store)
 
     public AuthTable Auth => _auth;
 
+    /// <summary>The auth state of the newest view, or a later one.</summary>
+    public AuthTable AnnouncedAuth => _announced;
+
     public LimitTable Limits => _limits;
 
     public OpenStore Current => _current;

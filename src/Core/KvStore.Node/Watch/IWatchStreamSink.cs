@@ -1,3 +1,5 @@
+using KvStore.Protocol;
+
 namespace KvStore.Node;
 
 /// <summary>
@@ -40,11 +42,8 @@ public interface IWatchStreamSink
     /// </summary>
     void GiveUp();
 
-    /// <summary>
-    /// As <see cref="Complete"/>, but the stream ends with an error, because its next events cannot be read from the
-    /// store. Its client can resume at another member.
-    /// </summary>
-    void Fail();
+    /// <summary>As <see cref="Complete"/>, but the stream ends with an error.</summary>
+    void Fail(EtcdError failure);
 }
 
 /// <summary>

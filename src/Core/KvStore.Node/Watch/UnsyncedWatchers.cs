@@ -1,6 +1,7 @@
 using KvStore.Mvcc;
 using KvStore.Platform;
 using KvStore.Primitives;
+using KvStore.Protocol;
 
 namespace KvStore.Node;
 
@@ -105,7 +106,7 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, 
         _events.Clear();
         delivery.End();
         Overwhelmed = null;
-        _slice[0].Stream.Fail();
+        _slice[0].Stream.Fail(KvStoreErrors.StoreUnreadable);
     }
 
     private void Insert(WatcherState watcher, Revision next)

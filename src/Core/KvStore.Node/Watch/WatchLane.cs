@@ -2,6 +2,8 @@ using System.Threading;
 using KvStore.Mvcc;
 using KvStore.Platform;
 using KvStore.Primitives;
+using KvStore.Protocol;
+using KvStore.StateMachine;
 
 namespace KvStore.Node;
 
@@ -23,6 +25,8 @@ namespace KvStore.Node;
 ///   etcd3 for Node.js, resume after that revision. The fragments of a response count as one response.
 /// WA-7: a watcher that cannot go on is cancelled in the next round (<see cref="WatchLaneOptions.CancelInterval"/>).
 ///   Until then it is neither synced nor unsynced, so it gets no event, and its stream's request for progress waits.
+/// WA-8: a watcher gets an event only if its owner may read it in an auth state that is at least as new as the event.
+///   So the lane reviews the permissions after it has learned of a revision, and before it delivers that revision.
 /// </remarks>
 public sealed class WatchLane : ILaneHandler<WatchMessage>
 {
@@ -37,10 +41,12 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
     private readonly WatchIndex _index;
     private readonly EventDelivery _delivery;
     private readonly UnsyncedWatchers _unsynced;
+    private readonly WatchAccess _access;
     private readonly HeldEvents _held = new();
     private readonly List<WatchStream> _progressRequests = [];
     private readonly List<WatcherState> _overtaken = [];
     private readonly List<WatcherState> _ending = [];
+    private readonly List<WatcherState> _denied = [];
     private readonly List<WatchStream> _over = [];
     private readonly List<WatchStream> _unflushed = [];
     private IWatchHistory _history;
@@ -55,9 +61,10 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
     private bool _catchUpIsPosted;
     private volatile WatchStatistics _statistics = WatchStatistics.Empty;
 
-    public WatchLane(IWatchHistory history, WatchLaneOptions options, ITraceSink trace)
+    public WatchLane(IWatchHistory history, Func<AuthTable> announcedAuth, WatchLaneOptions options, ITraceSink trace)
     {
         _history = history;
+        _access = new WatchAccess(announcedAuth);
         _options = options;
         _trace = trace;
         _revision = history.Current;
@@ -94,10 +101,12 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
         foreach (ref readonly var message in batch)
         {
             Meter.Count(1 + (message.Batch?.Events.Length ?? 0));
+            ReviewAccess();
             Handle(message);
             Flush();
         }
 
+        ReviewAccess();
         if (_unsynced.CanAdvance)
             AdvanceUnsynced();
         AnswerProgressRequests();
@@ -165,6 +174,37 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
             default:
                 Check.Broken("every kind of watch message has a handler");
                 break;
+        }
+    }
+
+    /// <summary>Ends the watchers that have lost their permission since the last review (WA-8).</summary>
+    private void ReviewAccess()
+    {
+        if (!_access.TryAdvance())
+            return;
+        Meter.Count(_watchers);
+        foreach (var stream in _streams.Values)
+        {
+            _access.Review(stream, _denied);
+            if (_denied.Count > 0)
+                Deny(stream, _denied);
+            _denied.Clear();
+        }
+    }
+
+    /// <summary>
+    /// Cancels watchers of one stream. etcd's Go client shows no reason for a cancellation, but it does show the status
+    /// of the stream. So a stream that loses all its watchers ends with the error.
+    /// </summary>
+    private void Deny(WatchStream stream, List<WatcherState> denied)
+    {
+        if (denied.Count == stream.Watchers.Count)
+            stream.Fail(EtcdErrors.PermissionDenied);
+        foreach (var watcher in denied)
+        {
+            Remove(watcher);
+            // The header's revision is zero, because the watcher may lack earlier events.
+            stream.Send(new WatchFrame(watcher.Id, new(Revision.Zero) { Head = WatchHead.Denied }));
         }
     }
 
@@ -250,7 +290,7 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
         catch (StorageException)
         {
             // The watcher wants a previous value that cannot be read.
-            synced.Stream.Fail();
+            synced.Stream.Fail(KvStoreErrors.StoreUnreadable);
         }
     }
 
@@ -356,6 +396,9 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
             Refuse(stream, current, System.Text.Encoding.UTF8.GetBytes(reason));
         else if (!isRange)
             Refuse(stream, current, EmptyRange);
+        // The permission may have ended while the request waited for this lane.
+        else if (!_access.Allows(request.Owner, range))
+            Refuse(stream, current, WatchHead.DeniedReason);
         else if (request.WatchId != 0 && stream.Watchers.ContainsKey(request.WatchId))
             Refuse(stream, current, DuplicateId);
         else if (_watcherBytes + BytesOf(range) > _options.WatcherBytesMax)

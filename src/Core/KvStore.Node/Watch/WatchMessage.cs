@@ -1,6 +1,7 @@
 using System.Globalization;
 using KvStore.Mvcc;
 using KvStore.Primitives;
+using KvStore.StateMachine;
 
 namespace KvStore.Node;
 
@@ -177,6 +178,9 @@ public sealed record WatcherRequest(
 {
     /// <summary>The error text for the client if the caller must not watch this range; otherwise null.</summary>
     public string? Refusal { get; init; }
+
+    /// <summary>The caller's user, also while authentication is off. Null if the caller has no identity.</summary>
+    public CallOwner? Owner { get; init; }
 }
 
 /// <summary>The events that a watcher does not need (WatchCreateRequest.filters).</summary>

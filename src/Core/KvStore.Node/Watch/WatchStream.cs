@@ -1,4 +1,5 @@
 using KvStore.Primitives;
+using KvStore.Protocol;
 
 namespace KvStore.Node;
 
@@ -162,13 +163,13 @@ internal sealed class WatchStream(
     public void GiveUp() => sink.GiveUp();
 
     /// <summary>Sends the frames so far, and ends the stream with an error. The next tick removes the stream.</summary>
-    public void Fail()
+    public void Fail(EtcdError failure)
     {
         if (IsOver)
             return;
         IsOver = true;
         sink.Flush();
-        sink.Fail();
+        sink.Fail(failure);
     }
 
     /// <summary>Marks the stream as ended; it may still be in a queue of the lane.</summary>

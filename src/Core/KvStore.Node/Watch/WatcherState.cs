@@ -1,4 +1,5 @@
 using KvStore.Primitives;
+using KvStore.StateMachine;
 
 namespace KvStore.Node;
 
@@ -17,6 +18,7 @@ internal sealed class WatcherState
         WantsPrevious = request.WantsPrevious;
         WantsProgress = request.WantsProgress;
         MayFragment = request.MayFragment;
+        Owner = request.Owner;
     }
 
     public long Id { get; }
@@ -30,6 +32,9 @@ internal sealed class WatcherState
     public bool WantsProgress { get; }
 
     public bool MayFragment { get; }
+
+    /// <summary>The user whose permissions the watcher needs; null for a caller without an identity.</summary>
+    public CallOwner? Owner { get; set; }
 
     /// <summary>
     /// The key range that this watcher watches, shared with other watchers of the same keys. Set by

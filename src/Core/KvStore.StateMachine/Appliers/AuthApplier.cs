@@ -118,7 +118,7 @@ internal sealed class AuthApplier
         foreach (var (name, hash) in alignment.PasswordHashes)
         {
             if (Table.FindUser(name) is { } user)
-                Save(new AuthUser(name, hash.ToByteArray(), user.HasNoPassword, user.Roles));
+                Save(user.WithPassword(hash.ToByteArray()));
         }
 
         Save(Table.At(revision));
@@ -194,7 +194,7 @@ internal sealed class AuthApplier
         byte[] hash = [];
         if (!user.HasNoPassword && !TryReadHash(request.HashedPassword, out hash))
             return EtcdErrors.PasswordForNoPasswordUser;
-        Save(new AuthUser(user.Name, hash, user.HasNoPassword, user.Roles));
+        Save(user.WithPassword(hash));
         _tokens.RevokeUser(user.Name);
         return null;
     }

@@ -26,17 +26,13 @@ internal sealed class CallerIdentity(
     private const string AuthorizationHeader = "authorization";
     private const string BearerPrefix = "Bearer ";
 
-    // Marks calls from etcd's gateway and our gRPC proxy, whose certificates are not the caller's (CVE-2018-16886).
-    private const string GatewayHeader = "grpcgateway-accept";
-
-    // Anyone who reaches the port can guess passwords, and must not flood the log with that.
-    private readonly LogThrottle _refusals = new(options.Time);
-
     private readonly ConditionalWeakTable<X509Certificate2, string> _names = [];
 
     public AuthTable Table => node.Auth;
 
     public CallerSecurity Security => security;
+
+    public AccessLog Log { get; } = new(options.Time, options.Logger);
 
     /// <summary>
     /// False if this member may not have received the token yet. Then call <see cref="IdentifyAsync"/>.
@@ -46,21 +42,22 @@ internal sealed class CallerIdentity(
         var table = node.Auth;
         if (!table.IsEnabled)
         {
-            identity = new Identity(table, Caller.None, Error: null);
+            var refused = WebPages.NeedsLogin(call) ? EtcdErrors.PermissionDenied : null;
+            identity = new Identity(table, Caller.None, refused);
             return true;
         }
 
-        if (call.Outer is EtcdCall { NestedUser: { } user })
+        if (call.Outer is EtcdCall { NestedUser: { } owner } outer)
         {
-            identity = new Identity(table, new Caller(user, table.Revision), Error: null);
-            EtcdCall.Of(call).User = user;
+            identity = ByOuterCall(outer, owner, table);
+            EtcdCall.Of(call).User = owner.Name;
             return true;
         }
 
         if (TokenOf(call) is not { } token)
         {
-            identity = new Identity(table, ByCertificate(call, table), Error: null);
-            EtcdCall.Of(call).User = identity.Caller.User;
+            identity = ByCertificate(call, table);
+            Note(call, identity);
             return true;
         }
 
@@ -70,14 +67,12 @@ internal sealed class CallerIdentity(
         if (security.Tokens.TryIdentify(token, table.Revision, out var caller))
         {
             identity = new Identity(table, caller, Error: null);
-            EtcdCall.Of(call).User = caller.User;
+            Note(call, identity);
             return true;
         }
 
         identity = Refused(table);
         var mayComeYet = security.Tokens.TryGetIndex(token, out var index) && index > applied;
-        if (!mayComeYet)
-            LogRefusal("", AuthRefusalReason.InvalidToken);
         return !mayComeYet;
     }
 
@@ -110,11 +105,66 @@ internal sealed class CallerIdentity(
         return security.Tokens.TryIdentify(token, table.Revision, out var caller) ? caller.User : null;
     }
 
+    /// <summary>
+    /// The user whose permissions an open call needs from now on. While authentication is off, that is the user which
+    /// the caller's certificate would name, so the call survives when authentication is switched on.
+    /// </summary>
+    public CallOwner? OwnerOf(GrpcCall call, in Identity identity)
+    {
+        if (identity.Table.IsEnabled)
+            return identity.Owner;
+        if (call.Outer is EtcdCall { NestedUser: { } owner })
+            return owner;
+        return TokenOf(call) is null && CertifiedUser(call) is { } name ? new CallOwner(name, User: null) : null;
+    }
+
     /// <summary>The common name; empty if there is none.</summary>
     public string NameOf(X509Certificate2 certificate) =>
         _names.GetValue(certificate, static known => CertificateNames.CommonName(known) ?? "");
 
+    /// <summary>Logs a refused login. The user is empty if not known. Never log a password or a token.</summary>
+    public void LogRefusal(GrpcCall call, string user, AuthRefusalReason reason)
+    {
+        var certificate = call.PeerCertificate is { } shown ? NameOf(shown) : "";
+        Log.Write(call.Origin, reason, user, certificate);
+    }
+
+    /// <summary>
+    /// Logs a call that got an error, if the cause is its caller's identity or permissions. Locks and elections change
+    /// an error's code, so its text counts. A nested call is left to its outer call.
+    /// </summary>
+    public void OnRefused(GrpcCall call, string error)
+    {
+        if (call.Outer is null && ReasonOf(call, error) is { } reason)
+            LogRefusal(call, UserOf(call) ?? "", reason);
+    }
+
+    private AuthRefusalReason? ReasonOf(GrpcCall call, string error)
+    {
+        if (error == EtcdErrors.InvalidAuthToken.Text)
+            return AuthRefusalReason.InvalidToken;
+        var isDenied = error == EtcdErrors.PermissionDenied.Text || error == EtcdErrors.UserEmpty.Text;
+        if (!isDenied && error != EtcdErrors.UserNotFound.Text)
+            return null;
+        var table = node.Auth;
+        if (!table.IsEnabled)
+            return WebPages.NeedsLogin(call) ? AuthRefusalReason.ForeignWebPage : null;
+        if (UserOf(call) is not { } user)
+            return ObstacleToCertificate(call);
+        if (table.FindUser(user) is null)
+            return user.Length == 0 ? AuthRefusalReason.CertificateWithoutName : AuthRefusalReason.UnknownUser;
+        // The other errors are about the user that the request names.
+        return error == EtcdErrors.PermissionDenied.Text ? AuthRefusalReason.PermissionDenied : null;
+    }
+
     private static Identity Refused(AuthTable table) => new(table, Caller.None, EtcdErrors.InvalidAuthToken);
+
+    private static void Note(GrpcCall call, in Identity identity)
+    {
+        EtcdCall.Of(call).User = identity.Caller.User;
+        if (call.Outer is not null)
+            EtcdCall.Of(call).Owner = identity.Owner;
+    }
 
     private async ValueTask<Identity> IdentifyLaterAsync(GrpcCall call)
     {
@@ -131,48 +181,45 @@ internal sealed class CallerIdentity(
             : header;
     }
 
-    /// <summary>Logs a refused login. The user is empty if not known. Never log a password or a token.</summary>
-    public void LogRefusal(string user, AuthRefusalReason reason)
+    private static Identity ByOuterCall(EtcdCall outer, CallOwner owner, AuthTable table)
     {
-        if (_refusals.ShouldLog(out var refused))
-            options.Logger.Warn(
-                "invalid authentication was requested",
-                ("user", user),
-                ("reason", reason.ToString()),
-                ("refused", refused)
-            );
+        if (owner.In(table) is not { } present)
+            return new Identity(table, Caller.None, EtcdErrors.PermissionDenied);
+        outer.NestedUser = present;
+        return new Identity(table, present.AsCallerIn(table), Error: null);
     }
 
-    private Caller ByCertificate(GrpcCall call, AuthTable table)
+    private Identity ByCertificate(GrpcCall call, AuthTable table)
     {
-        if (OwnCertificateOf(call) is not { } certificate)
-            return Caller.None;
-        if (WebPages.HaveSent(call))
-        {
-            LogRefusal(NameOf(certificate), AuthRefusalReason.CertificateFromWebPage);
-            return Caller.None;
-        }
-
-        var name = NameOf(certificate);
-        if (name.Length == 0)
-            LogRefusal("", AuthRefusalReason.CertificateWithoutName);
-        return new Caller(name, table.Revision);
+        if (CertifiedUser(call) is { } name)
+            return new Identity(table, new Caller(name, table.Revision), Error: null);
+        // With a named certificate, etcd refuses even the JSON calls that need no user.
+        var isNamed = call.PeerCertificate is { } certificate && NameOf(certificate).Length > 0;
+        var isBarred = isNamed && ObstacleToCertificate(call) == AuthRefusalReason.CertificateNotListed;
+        return new Identity(table, Caller.None, isBarred ? EtcdErrors.UserEmpty : null);
     }
 
     private string? CertifiedUser(GrpcCall call) =>
-        OwnCertificateOf(call) is { } certificate && !WebPages.HaveSent(call) ? NameOf(certificate) : null;
+        ObstacleToCertificate(call) is null ? NameOf(call.PeerCertificate!) : null;
 
-    /// <summary>
-    /// The connection's certificate. Null if certificates name no users, or if it is that of a proxy.
-    /// </summary>
-    private X509Certificate2? OwnCertificateOf(GrpcCall call) =>
-        security.UsesCertificates && call.Header(GatewayHeader) is null ? call.PeerCertificate : null;
+    /// <summary>Why the connection's certificate does not identify the caller. Null if it does.</summary>
+    private AuthRefusalReason? ObstacleToCertificate(GrpcCall call)
+    {
+        if (!security.UsesCertificates || call.PeerCertificate is not { } certificate || ProxyMarks.AreOn(call))
+            return AuthRefusalReason.NoCredentials;
+        if (JsonGateway.RequestOf(call) is not null && !security.JsonCertificateUsers.Contains(NameOf(certificate)))
+            return AuthRefusalReason.CertificateNotListed;
+        return WebPages.HaveSent(call) ? AuthRefusalReason.CertificateFromWebPage : null;
+    }
 }
 
 /// <summary>The caller and the auth state that identified it, or the error.</summary>
 internal readonly record struct Identity(AuthTable Table, Caller Caller, EtcdError? Error)
 {
     public KeyAccess Access => Table.AccessOf(Caller);
+
+    /// <summary>The caller's user, for a call that may outlast its token. Null without an identity.</summary>
+    public CallOwner? Owner => Caller.IsNone ? null : new CallOwner(Caller.User, Table.FindUser(Caller.User));
 
     public EtcdError? CheckRoot() => Error ?? Table.CheckRoot(Caller);
 

@@ -18,6 +18,12 @@ public sealed record CallerSecurity
     public bool UsesCertificates { get; init; }
 
     /// <summary>
+    /// --json-cert-users: the common names that also log in through the JSON gateway. A proxy that ends TLS shows its
+    /// own certificate for every caller, and a member cannot tell it from a client. No name is empty.
+    /// </summary>
+    public IReadOnlySet<string> JsonCertificateUsers { get; init; } = new HashSet<string>();
+
+    /// <summary>
     /// --bcrypt-cost: the logarithm of the number of rounds. etcd's default takes about 50 ms of processor time.
     /// </summary>
     public int BcryptCost { get; init; } = 10;
@@ -33,28 +39,6 @@ public sealed record CallerSecurity
     /// etcd keeps none free, and a fleet of clients must log in as quickly as it does there.
     /// </summary>
     public int PasswordsAtOnceMax { get; init; } = Processors.Count;
-}
-
-/// <summary>
-/// Why a login was refused, for the operator's log. The caller gets etcd's general error, which does not reveal the
-/// reason (TOB-009).
-/// </summary>
-internal enum AuthRefusalReason
-{
-    UnknownUser,
-    WrongPassword,
-
-    /// <summary>The user logs in with a certificate only.</summary>
-    UserWithoutPassword,
-
-    /// <summary>The token is unknown here, expired, or has an invalid signature.</summary>
-    InvalidToken,
-
-    /// <summary>The caller has only a certificate, and that has no common name.</summary>
-    CertificateWithoutName,
-
-    /// <summary>The caller has only a certificate, and its request has a browser's headers.</summary>
-    CertificateFromWebPage,
 }
 
 /// <summary>The tokens of --auth-token. Thread-safe.</summary>

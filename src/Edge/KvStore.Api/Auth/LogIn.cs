@@ -21,11 +21,6 @@ internal sealed class LogIn(IKvNode node, NodeCalls calls, PasswordHasher passwo
     /// <summary>Letters in a token's random part: 91 bits, as in etcd.</summary>
     private const int TokenPrefixLength = 16;
 
-    /// <summary>
-    /// Longer user names are truncated in log lines, because anyone can try to log in, and log lines queue in memory.
-    /// </summary>
-    private const int LoggedNameLengthMax = 128;
-
     private readonly CallerSecurity _security = calls.Identity.Security;
 
     public async Task<AuthenticateResponse> AuthenticateAsync(GrpcCall call, AuthenticateRequest request)
@@ -56,22 +51,26 @@ internal sealed class LogIn(IKvNode node, NodeCalls calls, PasswordHasher passwo
         if (!table.IsEnabled)
             return EtcdErrors.AuthNotEnabled;
         if (table.FindUser(request.Name) is not { } user)
-            return Refused(request.Name, AuthRefusalReason.UnknownUser, EtcdErrors.AuthFailed);
+            return Refused(call, request.Name, AuthRefusalReason.UnknownUser, EtcdErrors.AuthFailed);
         if (user.HasNoPassword)
-            return Refused(request.Name, AuthRefusalReason.UserWithoutPassword, EtcdErrors.PasswordForNoPasswordUser);
+            return Refused(
+                call,
+                request.Name,
+                AuthRefusalReason.UserWithoutPassword,
+                EtcdErrors.PasswordForNoPasswordUser
+            );
         // Refuse an empty password, which certificate users may have. etcd lets them log in with the name alone.
         if (request.Password.Length == 0)
-            return Refused(request.Name, AuthRefusalReason.WrongPassword, EtcdErrors.AuthFailed);
+            return Refused(call, request.Name, AuthRefusalReason.WrongPassword, EtcdErrors.AuthFailed);
         var hash = Encoding.UTF8.GetString(user.PasswordHash.Span);
         var (error, matches) = await passwords.MatchesAsync(request.Password, hash, call).ConfigureAwait(false);
         return error
-            ?? (matches ? null : Refused(request.Name, AuthRefusalReason.WrongPassword, EtcdErrors.AuthFailed));
+            ?? (matches ? null : Refused(call, request.Name, AuthRefusalReason.WrongPassword, EtcdErrors.AuthFailed));
     }
 
-    private EtcdError Refused(string user, AuthRefusalReason reason, EtcdError error)
+    private EtcdError Refused(GrpcCall call, string user, AuthRefusalReason reason, EtcdError error)
     {
-        var name = user.Length <= LoggedNameLengthMax ? user : user[..LoggedNameLengthMax] + "…";
-        calls.Identity.LogRefusal(name, reason);
+        calls.Identity.LogRefusal(call, user, reason);
         return error;
     }
 

@@ -14,7 +14,7 @@ internal sealed class ReadAuthorizer(IKvNode node, CallerIdentity identities)
     public ValueTask<ReadAuthorization> AuthorizeAsync(GrpcCall call, ReadKind kind, ReadOnlyMemory<byte> request)
     {
         var table = identities.Table;
-        return table.IsEnabled
+        return table.IsEnabled || WebPages.NeedsLogin(call)
             ? IdentifyAndAuthorizeAsync(call, kind, request)
             : new ValueTask<ReadAuthorization>(new ReadAuthorization(table, Error: null));
     }

@@ -9,29 +9,36 @@ namespace KvStore.Api;
 /// </summary>
 internal static class WebPages
 {
-    private const string FetchSite = "Sec-Fetch-Site";
+    private const string FetchSite = "sec-fetch-site";
 
     /// <summary>
     /// True if a page has caused the call. Programs may send Origin or Referer as gRPC metadata, and etcd logs them in.
     /// So over gRPC, only Sec-Fetch-Site counts. Forms and WebSockets cannot make gRPC calls.
     /// </summary>
-    public static bool HaveSent(GrpcCall call)
-    {
-        while (call.Outer is { } outer)
-            call = outer;
-        var headers = call.Origin.Request.Headers;
-        var isThroughGateway = call.Origin != call.Http;
-        return isThroughGateway ? AreOfBrowser(headers) : headers.ContainsKey(FetchSite);
-    }
+    public static bool HaveSent(GrpcCall call) =>
+        JsonGateway.RequestOf(call) is { } request
+            ? AreOfBrowser(request.Request.Headers)
+            : call.Header(FetchSite) is not null;
+
+    /// <summary>Marks a page's request that is served only because authentication is on.</summary>
+    public static void RequireLogin(HttpContext http) => http.Features.Set(new LoginRequirement());
+
+    /// <summary>
+    /// True if the call must be refused while authentication is off. A page can keep its request open until then.
+    /// </summary>
+    public static bool NeedsLogin(GrpcCall call) =>
+        JsonGateway.RequestOf(call)?.Features.Get<LoginRequirement>() is not null;
 
     /// <summary>
     /// True if the request has a browser's header. A page cannot remove Origin or Sec-Fetch-Site, and browsers send
     /// Origin with every POST and WebSocket. Before 2020, some sent a form without both, but a form cannot change the
     /// User-Agent. Sec-Fetch-Mode and "Mozilla" prove nothing: Node.js and PowerShell send them, too.
     /// </summary>
-    private static bool AreOfBrowser(IHeaderDictionary headers) =>
+    public static bool AreOfBrowser(IHeaderDictionary headers) =>
         headers.Origin.Count > 0
         || headers.Referer.Count > 0
         || headers.ContainsKey(FetchSite)
         || headers.UserAgent.ToString().Contains("Gecko", StringComparison.Ordinal);
+
+    private sealed class LoginRequirement;
 }

@@ -41,7 +41,7 @@ internal sealed class CallerServices(GrpcCall call)
         catch (RpcException refused) when (IsAuthRefusal(refused.Status))
         {
             var user = EtcdCall.Of(call).NestedUser;
-            EtcdCall.Of(call).NestedUser = AuthTable.RootName;
+            EtcdCall.Of(call).NestedUser = new CallOwner(AuthTable.RootName, User: null);
             try
             {
                 await TxnAsync(request).ConfigureAwait(false);
@@ -133,7 +133,7 @@ internal sealed class CallerServices(GrpcCall call)
                 // Remember the user for later nested calls, but not after a lease grant. A grant also accepts a JWT
                 // issued before a change of users or roles, and such a JWT must not give access to keys.
                 if (response is not LeaseGrantResponse)
-                    EtcdCall.Of(call).NestedUser ??= EtcdCall.Of(channel.Call!).User;
+                    EtcdCall.Of(call).NestedUser ??= EtcdCall.Of(channel.Call!).Owner;
                 return response;
             }
             catch (RpcException refused)

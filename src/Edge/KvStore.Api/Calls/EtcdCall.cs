@@ -1,6 +1,7 @@
 using KvStore.Grpc.Server;
 using KvStore.Node;
 using KvStore.Protocol;
+using KvStore.StateMachine;
 using Microsoft.AspNetCore.Http;
 
 namespace KvStore.Api;
@@ -13,11 +14,14 @@ internal sealed class EtcdCall(CallStart start) : GrpcCall(start)
     /// <summary>The caller's name, once it is identified. Null without authentication or valid credentials.</summary>
     public string? User { get; set; }
 
+    /// <summary>The user of a nested call, once it is identified. The outer call may go on as that user.</summary>
+    public CallOwner? Owner { get; set; }
+
     /// <summary>
     /// The user that this call's nested calls act for. Null: each nested call is identified by the caller's token or
     /// certificate. See <see cref="CallerServices"/>.
     /// </summary>
-    public string? NestedUser { get; set; }
+    public CallOwner? NestedUser { get; set; }
 
     /// <summary>True once this call undoes its own write, such as an entry in a lock's queue.</summary>
     public bool IsUndoing { get; set; }

@@ -14,8 +14,8 @@ namespace KvStore.Api;
 
 /// <summary>
 /// etcd's services as JSON over HTTP. Each request becomes a gRPC call in memory, so the same limits, checks, errors
-/// and counters apply. The call has the client's own certificate, so <see cref="CallerIdentity"/> identifies the
-/// caller as it does over gRPC. etcd's gateway cannot do that, because it connects with the server's certificate.
+/// and counters apply. The call has the connection's certificate, which <see cref="CallerIdentity"/> accepts as a login
+/// only if the operator has listed it.
 /// </summary>
 /// <param name="middleware">The middleware that answers gRPC on the same port.</param>
 public sealed class JsonGateway(GrpcMiddleware middleware)
@@ -46,6 +46,15 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
         JsonSocket.IsAskedFor(http.Request)
             ? JsonSocket.AnswerAsync(http, post => AnswerPostAsync(post, path))
             : AnswerPostAsync(http, path);
+
+    /// <summary>The JSON request that has caused a call, also a nested one. Null for a gRPC client's call.</summary>
+    internal static HttpContext? RequestOf(GrpcCall call)
+    {
+        while (call.Outer is { } outer)
+            call = outer;
+        var origin = call.Origin;
+        return origin == call.Http ? null : origin;
+    }
 
     private async Task AnswerPostAsync(HttpContext http, string path)
     {

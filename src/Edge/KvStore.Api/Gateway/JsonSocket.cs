@@ -22,6 +22,7 @@ internal static class JsonSocket
     /// </summary>
     private const string KeySuffix = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 
+    private const string Protocol = "websocket";
     private const string Version = "13";
     private const string TokenProtocol = "Bearer";
 
@@ -34,11 +35,7 @@ internal static class JsonSocket
     private static readonly TimeSpan _closeTimeout = TimeSpan.FromSeconds(2);
 
     public static bool IsAskedFor(HttpRequest request) =>
-        HttpMethods.IsGet(request.Method)
-        && request.Headers.SecWebSocketKey.Count == 1
-        && request.Headers.SecWebSocketVersion == Version
-        && request.Headers.Upgrade.ToString().Equals("websocket", StringComparison.OrdinalIgnoreCase)
-        && request.HttpContext.Features.Get<IHttpUpgradeFeature>() is { IsUpgradableRequest: true };
+        request.Headers.SecWebSocketVersion == Version && (IsUpgrade(request) || ConnectOf(request) is not null);
 
     /// <summary>
     /// Runs the WebSocket as a POST until its answer ends or the client disconnects. Requires <see cref="IsAskedFor"/>.
@@ -76,6 +73,23 @@ internal static class JsonSocket
         }
     }
 
+    /// <summary>Whether the request opens a WebSocket over HTTP/1.1.</summary>
+    private static bool IsUpgrade(HttpRequest request) =>
+        HttpMethods.IsGet(request.Method)
+        && request.Headers.SecWebSocketKey.Count == 1
+        && request.Headers.Upgrade.ToString().Equals(Protocol, StringComparison.OrdinalIgnoreCase)
+        && request.HttpContext.Features.Get<IHttpUpgradeFeature>() is { IsUpgradableRequest: true };
+
+    /// <summary>
+    /// The CONNECT that opens a WebSocket over HTTP/2 (RFC 8441), or null. Kestrel always announces this way, and
+    /// browsers then use no other.
+    /// </summary>
+    private static IHttpExtendedConnectFeature? ConnectOf(HttpRequest request) =>
+        request.HttpContext.Features.Get<IHttpExtendedConnectFeature>() is { IsExtendedConnect: true } connect
+        && Protocol.Equals(connect.Protocol, StringComparison.OrdinalIgnoreCase)
+            ? connect
+            : null;
+
     private static string? Token(IHeaderDictionary headers)
     {
         var protocols = headers.SecWebSocketProtocol.ToString().Split(',', StringSplitOptions.TrimEntries);
@@ -84,17 +98,24 @@ internal static class JsonSocket
 
     private static async Task<WebSocket> AcceptAsync(HttpContext http, bool hasToken)
     {
-        var response = http.Response.Headers;
-        response.Connection = "Upgrade";
-        response.Upgrade = "websocket";
-        response.SecWebSocketAccept = AcceptOf(http.Request.Headers.SecWebSocketKey.ToString());
         if (hasToken)
-            response.SecWebSocketProtocol = TokenProtocol;
-        var stream = await http.Features.GetRequiredFeature<IHttpUpgradeFeature>().UpgradeAsync().ConfigureAwait(false);
+            http.Response.Headers.SecWebSocketProtocol = TokenProtocol;
+        var stream = ConnectOf(http.Request) is { } connect
+            ? await connect.AcceptAsync().ConfigureAwait(false)
+            : await UpgradeAsync(http).ConfigureAwait(false);
         return WebSocket.CreateFromStream(
             stream,
             new WebSocketCreationOptions { IsServer = true, SubProtocol = hasToken ? TokenProtocol : null }
         );
+    }
+
+    private static Task<Stream> UpgradeAsync(HttpContext http)
+    {
+        var response = http.Response.Headers;
+        response.Connection = "Upgrade";
+        response.Upgrade = Protocol;
+        response.SecWebSocketAccept = AcceptOf(http.Request.Headers.SecWebSocketKey.ToString());
+        return http.Features.GetRequiredFeature<IHttpUpgradeFeature>().UpgradeAsync();
     }
 
 #pragma warning disable CA5350 // The protocol says SHA-1; nothing is kept secret by it.

@@ -8,6 +8,7 @@ using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
+using KvStore.StateMachine;
 
 namespace KvStore.Api;
 
@@ -32,10 +33,11 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
 
     public async Task AnswerAsync(GrpcCall call, IServerStreamWriter<SnapshotResponse> responses)
     {
-        (await calls.Identity.CheckRootAsync(call).ConfigureAwait(false)).ThrowIfRefused();
+        var identity = await calls.Identity.IdentifyAsync(call).ConfigureAwait(false);
+        identity.CheckRoot().ThrowIfRefused();
         try
         {
-            await CopyAndSendAsync(call, responses).ConfigureAwait(false);
+            await CopyAndSendAsync(call, calls.Identity.OwnerOf(call, identity), responses).ConfigureAwait(false);
         }
         catch (Exception failed)
         {
@@ -53,7 +55,11 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
             _ => failed.Message,
         };
 
-    private async Task CopyAndSendAsync(GrpcCall call, IServerStreamWriter<SnapshotResponse> responses)
+    private async Task CopyAndSendAsync(
+        GrpcCall call,
+        CallOwner? owner,
+        IServerStreamWriter<SnapshotResponse> responses
+    )
     {
         using var slot = await _slots.TakeAsync(call).ConfigureAwait(false);
         var copy = new StoreCopy();
@@ -69,7 +75,7 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
             // As in etcd, the size is that of the database file, without the checksum.
             var bytes = image.TotalBytes - SnapshotImage.SumBytes;
             options.Logger.Info("sending database snapshot to client", ("total-bytes", bytes));
-            await SendAsync(call, slot, image, responses).ConfigureAwait(false);
+            await SendAsync(call, owner, slot, image, responses).ConfigureAwait(false);
             var took = options.Time.GetElapsedTime(started);
             options.Logger.Info(
                 "successfully sent database snapshot to client",
@@ -101,8 +107,9 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
             CancellationToken.None
         );
 
-    private static async ValueTask SendAsync(
+    private async ValueTask SendAsync(
         GrpcCall call,
+        CallOwner? owner,
         StreamSlot slot,
         SnapshotImage image,
         IServerStreamWriter<SnapshotResponse> responses
@@ -114,6 +121,9 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
         await foreach (var piece in SnapshotPieces.ReadAsync(image).ConfigureAwait(false))
         {
             call.CancellationToken.ThrowIfCancellationRequested();
+            // The copy may have been made long after the call was authorized, and the client chooses its speed.
+            if (node.Auth is { IsEnabled: true } table && owner?.In(table)?.User is not { IsRoot: true })
+                throw EtcdErrors.PermissionDenied.ToException();
             left = Math.Max(left - piece.Length, 0);
             // The message uses the piece's memory, so it must be written before the next piece is made.
             var response = new SnapshotResponse

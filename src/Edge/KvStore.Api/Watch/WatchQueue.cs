@@ -1,5 +1,6 @@
 using System.Threading.Tasks.Sources;
 using KvStore.Node;
+using KvStore.Protocol;
 
 namespace KvStore.Api;
 
@@ -19,7 +20,7 @@ internal sealed class WatchQueue : IWatchStreamSink, IValueTaskSource
     private bool _isWaitedFor;
     private bool _isComplete; // guarded by _lock
     private volatile bool _isClosed;
-    private volatile bool _hasFailed;
+    private volatile EtcdError? _failure;
 
     public required Action EndCall { get; init; }
 
@@ -49,8 +50,8 @@ internal sealed class WatchQueue : IWatchStreamSink, IValueTaskSource
         }
     }
 
-    /// <summary>True if the stream must end with an error once it is drained.</summary>
-    public bool HasFailed => _hasFailed;
+    /// <summary>The error with which the stream must end once it is drained, or null.</summary>
+    public EtcdError? Failure => _failure;
 
     public bool TryWrite(in WatchFrame frame)
     {
@@ -94,9 +95,9 @@ internal sealed class WatchQueue : IWatchStreamSink, IValueTaskSource
             _arrival.SetResult(true);
     }
 
-    public void Fail()
+    public void Fail(EtcdError failure)
     {
-        _hasFailed = true;
+        _failure = failure;
         Complete();
     }
 

@@ -121,10 +121,7 @@ internal sealed class WatchService(
         {
             WatchRequest.RequestUnionOneofCase.CreateRequest => WatchMessage.CreateWatcher(
                 stream,
-                ToLane(request.CreateRequest) with
-                {
-                    Refusal = await RefusalAsync(call, request.CreateRequest).ConfigureAwait(false),
-                }
+                await AuthorizedAsync(call, request.CreateRequest).ConfigureAwait(false)
             ),
             WatchRequest.RequestUnionOneofCase.CancelRequest => WatchMessage.CancelWatcher(
                 stream,
@@ -136,16 +133,19 @@ internal sealed class WatchService(
         };
 
     /// <summary>
-    /// As in etcd, a watch is authorized only when it is created, for the range in the request. A range end of one zero
-    /// byte means all later keys, and needs permission for them (GHSA-xg4h-6gfc-h4m8). The error is sent on the stream,
-    /// in Go's format.
+    /// Authorizes a new watcher for the range in its request; the Watch thread does so again when permissions change. A
+    /// range end of one zero byte means all later keys, and needs permission for them (GHSA-xg4h-6gfc-h4m8). The error
+    /// is sent on the stream, in Go's format.
     /// </summary>
-    private async ValueTask<string?> RefusalAsync(GrpcCall call, WatchCreateRequest request)
+    private async ValueTask<WatcherRequest> AuthorizedAsync(GrpcCall call, WatchCreateRequest request)
     {
         var identity = await calls.Identity.IdentifyAsync(call).ConfigureAwait(false);
         var refused = identity.Error ?? Authorize(identity, request);
         refused = options.Audit?.AdmitWatcher(call, request, refused) ?? refused;
-        return refused is null ? null : $"rpc error: code = {refused.ToStatus().Code} desc = {refused.Text}";
+        if (refused is null)
+            return ToLane(request) with { Owner = calls.Identity.OwnerOf(call, identity) };
+        calls.Identity.OnRefused(call, refused.Text);
+        return ToLane(request) with { Refusal = $"rpc error: code = {refused.ToStatus().Code} desc = {refused.Text}" };
     }
 
     private static EtcdError? Authorize(in Identity identity, WatchCreateRequest request)

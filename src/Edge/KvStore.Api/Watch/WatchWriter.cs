@@ -57,8 +57,7 @@ internal sealed class WatchWriter(
 
             if (sent.Credit.Frames == 0 && queue.IsDrained)
             {
-                if (queue.HasFailed)
-                    throw KvStoreErrors.StoreUnreadable.ToException();
+                queue.Failure.ThrowIfRefused();
                 return;
             }
 

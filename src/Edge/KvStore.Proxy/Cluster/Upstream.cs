@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
+using KvStore.Grpc.Server;
 
 namespace KvStore.Proxy;
 
@@ -137,7 +138,7 @@ internal sealed class Upstream(GrpcProxyOptions options) : IDisposable
         // This header makes members ignore the common name in the proxy's certificate. Otherwise clients without a
         // token would act as the user with that name.
         if (await _certificate.MayHaveNameAsync(cancellationToken))
-            headers.Add("grpcgateway-accept", "*/*");
+            headers.Add(ProxyMarks.OfEtcd, "*/*");
         return new CallOptions { Headers = headers };
     }
 

@@ -133,6 +133,10 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
                 CancellationToken.None
             );
         }
+        catch (GrpcException refused) when (refused.Is(EtcdErrors.PermissionDenied))
+        {
+            hub.OnDenied(feed);
+        }
         catch (Exception failure)
         {
             hub.OnEnded(feed, failure is GrpcException grpc && grpc.IsOfMember() ? null : failure);

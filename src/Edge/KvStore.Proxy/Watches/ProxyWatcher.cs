@@ -33,11 +33,11 @@ internal sealed class ProxyWatcher(long id, WatchClient client, Topic topic)
 
 /// <summary>Watchers of the same topic get the same events.</summary>
 /// <param name="Request">The encoded request, without ID and start revision.</param>
-/// <param name="RequiresLeader">Whether the member ends the watch when it has no leader.</param>
-internal readonly record struct Topic(ByteString Request, bool RequiresLeader)
+/// <param name="Caller">Decides when a member ends the watch: for lack of a permission, or of a leader.</param>
+internal readonly record struct Topic(ByteString Request, CallerHeaders Caller)
 {
     public static Topic Of(WatchCreateRequest request, CallerHeaders caller) =>
-        new(new WatchCreateRequest(request) { WatchId = 0, StartRevision = 0 }.ToByteString(), caller.RequiresLeader);
+        new(new WatchCreateRequest(request) { WatchId = 0, StartRevision = 0 }.ToByteString(), caller);
 
     public WatchRequest From(long revision)
     {

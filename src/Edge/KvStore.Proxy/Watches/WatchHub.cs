@@ -6,7 +6,7 @@ namespace KvStore.Proxy;
 
 /// <summary>
 /// Decides which feed (a watch at a member) serves which client's watcher, and hands out the events. Watchers with
-/// equal requests (a topic) share a feed. It does no I/O. Thread-safe.
+/// equal requests and tokens (a topic) share a feed. It does no I/O. Thread-safe.
 /// <code>
 /// created ──► on its own feed ──caught up──► on the topic's shared feed
 ///                 ▲      │                          │
@@ -14,7 +14,8 @@ namespace KvStore.Proxy;
 /// </code>
 /// </summary>
 /// <remarks>
-/// P-1: a watcher begins and resumes on a feed that was opened with its own token. So a member authorizes each watcher.
+/// P-1: a watcher is only on feeds that were opened with its own token. So a member authorizes each watcher, and ends
+///   its feed when the permission ends.
 /// P-2: a watcher's Next is never below its feed's, and it gets no event below its Next. So no event is lost or
 ///   repeated.
 /// P-3: a full queue gets no events. A paused watcher needs memory only for its request and its revision.
@@ -210,6 +211,48 @@ internal sealed class WatchHub(GrpcProxyOptions options)
                 Pause(watcher);
             }
         }
+    }
+
+    /// <summary>The member has ended the watch, because its user has lost the permission.</summary>
+    public void OnDenied(Feed feed)
+    {
+        lock (_lock)
+        {
+            foreach (var watcher in feed.Watchers.ToList())
+                Deny(watcher);
+        }
+    }
+
+    /// <summary>A member has denied a paused watcher the permission to resume.</summary>
+    public void OnDenied(ProxyWatcher watcher)
+    {
+        lock (_lock)
+        {
+            if (watcher.Client.Paused.Contains(watcher))
+                Deny(watcher);
+        }
+    }
+
+    /// <summary>As in a member, a stream that loses its last watcher ends with the error.</summary>
+    private void Deny(ProxyWatcher watcher)
+    {
+        if (watcher.Client.Watchers.Count > 1)
+        {
+            var reason = $"rpc error: code = PermissionDenied desc = {EtcdErrors.PermissionDenied.Text}";
+            End(
+                watcher,
+                new WatchResponse
+                {
+                    Header = watcher.Client.Header,
+                    Canceled = true,
+                    CancelReason = reason,
+                }
+            );
+            return;
+        }
+
+        watcher.Client.Outcome.TrySetException(EtcdErrors.PermissionDenied.ToException());
+        Remove(watcher);
     }
 
     private string? RefusalOf(WatchClient client, WatchCreateRequest request, Topic topic)

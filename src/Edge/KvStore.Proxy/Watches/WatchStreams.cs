@@ -1,5 +1,6 @@
 using Grpc.Core;
 using KvStore.Grpc.Server;
+using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
 using GrpcException = KvStore.Grpc.GrpcException;
 
@@ -128,16 +129,23 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
             {
                 await client.Queue.UntilRoomAsync(ending);
                 var answer = await ResumeAsync(watcher, caller, ending);
-                // Most likely the token has expired. After this status, clients log in and create their watches again.
                 if (answer.Canceled)
-                    throw new GrpcException(
-                        StatusCode.Unavailable,
-                        $"grpc-proxy: cannot resume a watch: {answer.CancelReason}"
-                    );
+                    OnResumeRefused(watcher, answer.CancelReason);
             }
 
             await Task.Delay(_resumeBackoff, options.Time, ending);
         }
+    }
+
+    private void OnResumeRefused(ProxyWatcher watcher, string reason)
+    {
+        var isDenied =
+            reason.EndsWith(EtcdErrors.PermissionDenied.Text, StringComparison.Ordinal)
+            || reason.EndsWith(EtcdErrors.UserEmpty.Text, StringComparison.Ordinal);
+        // Otherwise the token is no longer valid. After this status, clients log in and create their watches again.
+        if (!isDenied)
+            throw new GrpcException(StatusCode.Unavailable, $"grpc-proxy: cannot resume a watch: {reason}");
+        hub.OnDenied(watcher);
     }
 
     /// <summary>
