@@ -107,7 +107,8 @@ public sealed class TestMember
             Disk.CreateDirectory("data");
             Disk.SyncDirectory("/");
             (platform, options) = BeforeStart(platform, options);
-            Node = KvNode.Start(platform, options, Plan);
+            var agreements = new PeerAgreements(new AgreementFile(Disk, options));
+            Node = KvNode.Start(platform with { Agreements = agreements }, options, Plan);
             _cluster.Network.Connect(Process, Node);
         });
         if (IsAlive)

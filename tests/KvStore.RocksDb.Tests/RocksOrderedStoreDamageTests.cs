@@ -187,6 +187,24 @@ public abstract class RocksOrderedStoreDamageTests : IDisposable
         reported.Should().Equal(_directory);
     }
 
+    /// <summary>A read of a directory fails with an error of the system, as that of a bad sector does.</summary>
+    [Fact]
+    public void Provider_ReadThatFailsAtOpening_IsReportedWithTheDirectory()
+    {
+        var current = Path.Combine(_directory, "CURRENT");
+        File.Delete(current);
+        Directory.CreateDirectory(current);
+        var reported = new List<(string, StorageFailure)>();
+        var stores = new RocksOrderedStoreProvider(new())
+        {
+            ReadFailed = (directory, failed) => reported.Add((directory, failed.Failure)),
+        };
+
+        Invoking(() => stores.Open(_directory)).Should().ThrowExactly<StorageException>();
+
+        reported.Should().Equal((_directory, StorageFailure.Io));
+    }
+
     [Fact]
     public void Open_ParentIsAFile_IsAStorageFailure()
     {

@@ -121,6 +121,91 @@ public sealed class SkippedDamageTests
         opened.LastIndex.Value.Should().BeInRange(80, 95);
     }
 
+    /// <summary>WAL-9. The start moves the mark past the damage, and no flush moves it further.</summary>
+    [Fact]
+    public void Removal_AfterAStartHasMovedTheMark_WritesThatMarkFirst()
+    {
+        var fixture = Skipping(seed: 1);
+        using (var log = fixture.Open())
+            AppendCommitted(log, first: 1, count: 120);
+        var sound = fixture.Disk.ReadAll(fixture.Segments()[^1]);
+        fixture.Disk.FlipBit(fixture.Segments()[^1], offset: 500, bit: 3);
+        var opened = fixture.Open();
+        var moved = opened.Mark;
+
+        opened.MarkFlushed(moved, start: LogIndex.Zero);
+        opened.RemovePrefix(opened.FirstIndex.Previous).Should().BePositive();
+
+        // The damage passes, as an error of a network volume may.
+        fixture.Disk.LosePower(PowerLoss.LoseAll);
+        fixture.Disk.FlipBit(fixture.Segments()[^1], offset: 500, bit: 3);
+        fixture.Disk.ReadAll(fixture.Segments()[^1])[500].Should().Be(sound[500]);
+        using var again = fixture.Open();
+        (again.Mark, again.LastIndex.Value).Should().Be((moved, 120UL));
+    }
+
+    /// <summary>WAL-9. Only the heads of the earlier segments still say whose log this is.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Removal_WhileTheLastHeadIsLost_WaitsForTheNextSegment(bool isFoundByAStart)
+    {
+        var fixture = Skipping(seed: 1);
+        var log = fixture.Open();
+        AppendCommitted(log, first: 1, count: 120);
+        fixture.Disk.FlipBit(fixture.Segments()[^1], offset: 20, bit: 3);
+        if (isFoundByAStart)
+        {
+            log.Dispose();
+            log = fixture.Open();
+        }
+        else
+        {
+            log.OnDamaged();
+        }
+
+        log.MarkFlushed(log.LastIndex, start: log.LastIndex);
+        log.RemovePrefix(log.LastIndex).Should().Be(0);
+        log.Dispose();
+
+        using var again = fixture.Open();
+        again.EndSegment();
+        again.RemovePrefix(again.LastIndex).Should().BePositive();
+        fixture.Segments().Should().ContainSingle();
+    }
+
+    /// <summary>At some alignments, each counter looks like the frame of a long record.</summary>
+    [Theory]
+    [InlineData(sizeof(ulong))]
+    [InlineData(sizeof(uint))]
+    public void Skipping_AValueOfCounters_ReadsTheSegmentOnlyAFewTimes(int counterBytes)
+    {
+        const int SegmentBytes = 4 << 20;
+        for (var alignment = 0; alignment < 8; alignment++)
+        {
+            var fixture = new LogFixture(segmentBytes: SegmentBytes);
+            fixture.Options = fixture.Options with { SkipsOldDamage = true };
+            var value = new byte[4096 + 16];
+            for (var i = 0; i < 4096 / counterBytes; i++)
+                BitConverter.TryWriteBytes(value.AsSpan(alignment + (i * counterBytes)), 1_500_000L + i);
+            using (var log = fixture.Open())
+            {
+                log.Append(null, [new LogEntry(new Term(1), new LogIndex(1), LogEntryKind.Command, value)]);
+                AppendCommitted(log, first: 2, count: 5);
+            }
+
+            fixture.Disk.FlipBit(fixture.Segments()[0], offset: 1000, bit: 3);
+            var read = 0L;
+            fixture.Disk.OnRead = (_, bytes) => read += bytes;
+
+            using var opened = fixture.Open();
+
+            fixture.Recovered.SkippedDamage.Should().NotBeNull();
+            opened.LastIndex.Value.Should().Be(6);
+            read.Should().BeLessThan(5 * SegmentBytes);
+        }
+    }
+
     private static LogFixture Skipping(ulong seed)
     {
         var fixture = new LogFixture(seed);

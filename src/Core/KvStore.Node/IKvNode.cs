@@ -54,6 +54,16 @@ public interface IKvNode
     /// <inheritdoc cref="KnownDamage.Cause"/>
     string? Damage { get; }
 
+    /// <inheritdoc cref="KnownDamage.InLog"/>
+    string? LogDamage { get; }
+
+    PeerAgreements Agreements { get; }
+
+    /// <summary>
+    /// True if this member's data is known to differ from the majority's. No copy of it may then leave (DAMAGE-8).
+    /// </summary>
+    bool IsOutvoted { get; }
+
     /// <summary>
     /// Opens a view of the data that this member has applied, to read on the caller's own thread. For a linearizable
     /// read, first ask for <see cref="NodeRequest.ReadIndex"/>, unless <see cref="NodeStatus.AnswersAlone"/> is true.

@@ -55,6 +55,7 @@ public sealed class KvNode : IKvNode, IRepairTarget, IDisposable
         _log = restored.Log;
         _trace = platform.Trace;
         _clock = platform.Now;
+        Agreements = platform.Agreements;
         _stores = new PublishedStore(restored.Store);
         _status = new StatusPublisher(restored.Identity.Cluster, self);
         Vitals = new Vitals(options);
@@ -103,6 +104,7 @@ public sealed class KvNode : IKvNode, IRepairTarget, IDisposable
                 self,
                 _catalog,
                 _damage,
+                () => IsOutvoted,
                 sender,
                 backgroundTo.Consensus,
                 platform.Trace,
@@ -110,7 +112,7 @@ public sealed class KvNode : IKvNode, IRepairTarget, IDisposable
             ),
             new SnapshotReceiver(options, room, repairs, _catalog, sender, backgroundTo.Consensus, platform.Trace),
             new KvHashQueue(options, platform.Replies),
-            new StoreCopies(options, _catalog, platform.Replies),
+            new StoreCopies(options, _catalog, () => IsOutvoted, platform.Replies),
             new StoreScrub(options, platform, repairs),
             new LogScrub(options, platform, _log, backgroundTo.Log),
             repairs
@@ -122,7 +124,7 @@ public sealed class KvNode : IKvNode, IRepairTarget, IDisposable
             BeforeAdopt = platform.BeforePromise + platform.BeforeAdopt,
         };
 
-        var trimmer = new LogTrimmer(options, _log, platform.Files, platform.Trace);
+        var trimmer = new LogTrimmer(options, _log, platform.Files, _damage, platform.Trace);
         _logHandler = new LogLane(
             _log,
             trimmer,
@@ -216,6 +218,12 @@ public sealed class KvNode : IKvNode, IRepairTarget, IDisposable
     public StoreBacklog StoreBacklog => _stores.Current.Store.Backlog;
 
     public string? Damage => _damage.Cause;
+
+    public string? LogDamage => _damage.InLog;
+
+    public PeerAgreements Agreements { get; }
+
+    public bool IsOutvoted => Agreements.IsOutvotedAmong(Status.Members);
 
     internal Vitals Vitals { get; }
 

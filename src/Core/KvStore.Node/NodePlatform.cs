@@ -25,6 +25,9 @@ public sealed record NodePlatform
     /// <summary>The composition root passes the failed reads of <see cref="Stores"/> on to this object.</summary>
     public KnownDamage Damage { get; init; } = new();
 
+    /// <summary>The composition root compares the member with the voters, and records the results here.</summary>
+    public PeerAgreements Agreements { get; init; } = new(file: null);
+
     /// <summary>
     /// Called with the members, alarms and auth state at the start, and then by the Apply lane after each entry or
     /// snapshot that may have changed them.

@@ -106,6 +106,12 @@ public static class KvStoreErrors
                 + "\"kvctl member recover\" saves the readable keys of a damaged store"
         );
 
+    public static readonly EtcdError Outvoted = new(
+        GrpcCode.DataLoss,
+        "kvstore: this member's data differs from the majority's, so it gives no snapshot; "
+            + "take one from another member, and run `kvctl doctor --hash`"
+    );
+
     public static EtcdError NoSpaceForMerge(string cause) =>
         new(GrpcCode.ResourceExhausted, $"kvstore: not enough free disk space to defragment this member: {cause}");
 

@@ -8,7 +8,10 @@ public enum MemberHealth : byte
 {
     Healthy = 0,
 
-    /// <summary>The member's work is late, or was late a moment ago. It leads only if no healthy member does.</summary>
+    /// <summary>
+    /// The member's work is late, or was late a moment ago, or its data is wrong. It leads only if no healthy member
+    /// does.
+    /// </summary>
     Slow = 1,
 
     /// <summary>

@@ -35,7 +35,9 @@ public sealed class RecordCheck(IFileSystem files, string path, WriteAheadLog lo
     private LogPlace? ReadSegment(SegmentName name, long from, LogPlace end, long bytesMax)
     {
         using var file = _directory.OpenForReading(name);
-        file.Evict(from, bytesMax);
+        // The last record of this step may reach to the end of the synced ones, and only whole pages are evicted.
+        var syncedEnd = name.Sequence == end.Sequence ? end.Offset : file.Length;
+        file.Evict(from, Math.Max(bytesMax, FileWindow.NextPage(syncedEnd) - from));
         var reader = new SegmentReader(file, name.Sequence, WindowBytes) { NextOffset = from };
         for (
             var next = new LogPlace(name.Sequence, from);

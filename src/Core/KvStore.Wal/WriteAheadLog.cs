@@ -19,7 +19,8 @@ namespace KvStore.Wal;
 /// newest segment. So a newest segment that is cut or missing is refused, too (DAMAGE-1). WAL-7: nothing on disk
 /// changes before <see cref="BeginWriting"/> (DAMAGE-2). WAL-8: a start may skip damage if later records tell the hard
 /// state and the last entry, and all lost entries are committed. The log then begins after them
-/// (<see cref="Replay"/>).</para>
+/// (<see cref="Replay"/>). WAL-9: a segment is removed only if the files that stay tell a start all that the removed
+/// one did. What this process only remembers does not count.</para>
 /// <para>One thread (the Log lane). <see cref="RecordFrame"/> shows the format; <see cref="SegmentTail"/> explains how
 /// a torn end is handled.</para>
 /// </remarks>
@@ -61,6 +62,10 @@ public sealed class WriteAheadLog : IDisposable
 
     private bool _closed;
 
+    // True from known damage until the next segment begins. The files may then lack the mark, which the damage has hit
+    // or a start has moved, and the head of the last segment.
+    private bool _isDamaged;
+
     private WriteAheadLog(
         LogDirectory directory,
         WalOptions options,
@@ -79,6 +84,7 @@ public sealed class WriteAheadLog : IDisposable
         _tornBytes = recovered.RepairedBytes;
         _segments = opening?.Segments ?? [];
         _hardState = recovered.HardState;
+        _isDamaged = recovered.SkippedDamage is not null;
         _mark = opening?.Mark ?? LogMark.None;
         _terms = opening?.Terms ?? new TermRuns();
         _locations = opening?.Locations ?? new EntryLocations();
@@ -390,6 +396,9 @@ public sealed class WriteAheadLog : IDisposable
         BeginSegment(_buffer.Sequence + 1);
     }
 
+    /// <summary>Call this if synced records cannot be read, so that no removal relies on them (WAL-9).</summary>
+    public void OnDamaged() => _isDamaged = true;
+
     /// <summary>
     /// Removes the segments with no entry above <paramref name="upTo"/>, which must precede the log's first entry, and
     /// returns their number. Syncs first, because the snapshot mark that replaces them must be durable.
@@ -401,7 +410,7 @@ public sealed class WriteAheadLog : IDisposable
         var count = 0;
         while (count < segmentsMax && count + 1 < _segments.Count && _segments[count + 1].Name.FirstIndex <= upTo.Next)
             count++;
-        if (count == 0)
+        if (count == 0 || !TryMakeLastSegmentSuffice())
             return 0;
         _failed = true;
         for (var i = 0; i < count; i++)
@@ -412,6 +421,34 @@ public sealed class WriteAheadLog : IDisposable
         CountBytes();
         _trace.Emit(new TraceEvent(TraceKind.WalPrefixRemoved, upTo.Value, (ulong)count));
         return count;
+    }
+
+    // Writes the mark again after damage. False if the last segment's head is lost, because only an earlier head then
+    // says whose log this is.
+    private bool TryMakeLastSegmentSuffice()
+    {
+        if (!_isDamaged)
+            return true;
+        if (!CanReadLastHead())
+            return false;
+        AddMark(_mark, emptiesLog: false);
+        Sync();
+        return true;
+    }
+
+    private bool CanReadLastHead()
+    {
+        var name = _segments[^1].Name;
+        try
+        {
+            using var file = _directory.OpenForReading(name);
+            file.Evict(0, _syncedEnd);
+            return new SegmentReader(file, name.Sequence, FileWindow.PageBytes).MoveNext();
+        }
+        catch (StorageException)
+        {
+            return false;
+        }
     }
 
     /// <summary>
@@ -488,6 +525,7 @@ public sealed class WriteAheadLog : IDisposable
         _failed = false;
         _buffer.Written();
         _headEnd = _buffer.EndOffset;
+        _isDamaged = false;
         OnSynced();
         _zeroedEnd = 0;
         CountBytes();

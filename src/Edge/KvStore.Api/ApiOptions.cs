@@ -53,9 +53,6 @@ public sealed record ApiOptions
     /// <summary>How often the member has replaced a damaged store in the last week.</summary>
     public Func<int> RecentRepairs { get; init; } = static () => 0;
 
-    /// <summary>Keeps the comparisons with the voters across restarts. Null if they stay in memory.</summary>
-    public Node.AgreementFile? AgreementFile { get; init; }
-
     /// <summary>--max-txn-ops.</summary>
     public int TxnOpsMax { get; init; } = 128;
 

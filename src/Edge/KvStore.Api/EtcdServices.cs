@@ -61,13 +61,7 @@ public sealed class EtcdServices : IDisposable
             options.Logger
         );
         Corruption = new CorruptionCheck(node, nodeCalls, Comparison, options);
-        Digests = new DigestCheck(
-            node,
-            Comparison,
-            new PeerAgreements(options.AgreementFile),
-            options.Time,
-            options.Logger
-        );
+        Digests = new DigestCheck(node, Comparison, options.Time, options.Logger);
         var fitting = new FittingSnapshots(node, peers, options);
         NonVoter = new NonVoterGuard(node, quota.Keys, fitting, options.Logger);
         PeerCalls = new PeerCalls(leader, leases, Comparison.Answers, promotion, progress, NonVoter, fitting);

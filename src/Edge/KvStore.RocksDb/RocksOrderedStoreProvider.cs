@@ -13,7 +13,7 @@ public sealed class RocksOrderedStoreProvider : IOrderedStoreProvider
     }
 
     /// <summary>
-    /// Hears the directory of a store that cannot be read, or is found damaged when it is opened. Any thread.
+    /// Hears the directory of a store that cannot be read, also when it is opened. Any thread.
     /// </summary>
     public Action<string, StorageException>? ReadFailed { get; init; }
 
@@ -49,7 +49,7 @@ public sealed class RocksOrderedStoreProvider : IOrderedStoreProvider
         {
             return RocksOrderedStore.Open(directory, options with { ReadFailed = options.ReadFailed + Report });
         }
-        catch (StorageException damage) when (damage.Failure == StorageFailure.Corrupt)
+        catch (StorageException damage) when (damage.MayBeDamage)
         {
             Report(damage);
             throw;

@@ -396,7 +396,7 @@ public sealed class MemberComparisonTests : IAsyncLifetime
 
         await CompareDigestsAsync();
 
-        _ids.Skip(1).Select(Leader.Services.Digests.Agreements.With).Should().Equal(withSecond, Agreement.Differs);
+        _ids.Skip(1).Select(Leader.Member.Agreements.With).Should().Equal(withSecond, Agreement.Differs);
     }
 
     [Fact]

@@ -73,6 +73,12 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
 
     public string? Damage => null;
 
+    public string? LogDamage => null;
+
+    public PeerAgreements Agreements { get; } = new(file: null);
+
+    public bool IsOutvoted => false;
+
     public long RetainedBytes { get; set; }
 
     public long? BytesPerSecondMax { get; set; }

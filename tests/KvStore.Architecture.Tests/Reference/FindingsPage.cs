@@ -12,6 +12,7 @@ internal static class FindingsPage
 {
     private const string Critical = "critical";
     private const string Warning = "warning";
+    private const string Notice = "notice";
     private const string AtLoopback = " At loopback addresses, this is only a notice.";
 
     private static readonly Dictionary<Ailment, (string Severity, string When)> _rows = new()
@@ -66,6 +67,7 @@ internal static class FindingsPage
             Critical,
             $"A member's store has needed {Count(Of("DamageChecks.RepairsMax"))} repairs in the last week. Fewer repairs are a notice."
         ),
+        [Ailment.LogDamaged] = (Notice, "A member has found damage in its log since its start."),
         [Ailment.DiskLow] = (
             Warning,
             $"Less than {Percent(Of("DiskChecks.FreeRatioMin"))} of a member's disk is free, and less than {(double)Of("DiskChecks.FreeBytesMin") / 1e9} GB. "

@@ -25,7 +25,7 @@ public sealed class DoctorDamageTests : IDisposable
         using (var client = ClientOf(member))
             await client.Kv.PutAsync("key", value);
         await member.TerminateAsync();
-        FlipBitIn(value);
+        FlipBitIn(value, "*.sst");
 
         await StartAsync(member);
 
@@ -51,6 +51,29 @@ public sealed class DoctorDamageTests : IDisposable
         found.Status.Should().Be(status);
     }
 
+    [Fact]
+    public async Task Damage_InTheLog_IsANotice()
+    {
+        using var member = ServerProcess.OneMember(Checkout.Server, _folder.Combine("data"));
+        await StartAsync(member);
+        var value = RandomText();
+        using (var client = ClientOf(member))
+        {
+            await client.Kv.PutAsync("key", value);
+            await client.Kv.PutAsync("later", "value");
+            await client.Kv.PutAsync("last", "value");
+        }
+
+        await member.TerminateAsync();
+        FlipBitIn(value, "*.wal");
+
+        await StartAsync(member);
+
+        var found = await UntilAsync(["LogDamaged"], member.Endpoint, Usual);
+        found.Status.Should().Be("notice");
+        found.TextOf("LogDamaged").Should().Contain(".wal, offset");
+    }
+
     private static async Task StartAsync(ServerProcess member)
     {
         member.Start();
@@ -65,14 +88,14 @@ public sealed class DoctorDamageTests : IDisposable
         return Convert.ToBase64String(bytes);
     }
 
-    private void FlipBitIn(string value)
+    private void FlipBitIn(string value, string pattern)
     {
         var part = Encoding.ASCII.GetBytes(value, 1000, 16);
-        var table = Directory
-            .GetFiles(StoreDirectory, "*.sst", SearchOption.AllDirectories)
-            .Single(table => File.ReadAllBytes(table).AsSpan().IndexOf(part) >= 0);
-        var content = File.ReadAllBytes(table);
+        var file = Directory
+            .GetFiles(_folder.Combine("data"), pattern, SearchOption.AllDirectories)
+            .Single(file => File.ReadAllBytes(file).AsSpan().IndexOf(part) >= 0);
+        var content = File.ReadAllBytes(file);
         content[content.AsSpan().IndexOf(part)] ^= 4;
-        File.WriteAllBytes(table, content);
+        File.WriteAllBytes(file, content);
     }
 }

@@ -9,9 +9,6 @@ namespace KvStore.Node.Tests;
 public sealed class DonorTests
 {
     private readonly DamageScene _scene = new(members: 3);
-    private PeerAgreements _agreements;
-
-    public DonorTests() => _agreements = new PeerAgreements(File);
 
     private TestMember Member => _scene.Donor;
 
@@ -70,7 +67,7 @@ public sealed class DonorTests
     [Fact]
     public void Member_ThatIsNotCompared_Refuses_UntilBothOthersNeedAStore()
     {
-        var donor = new Donor(Member.Node!, _agreements);
+        var donor = new Donor(Member.Node!);
 
         donor.TrySend(Asker).Should().Contain("has not been compared");
         donor.TrySend(Third).Should().BeNull();
@@ -84,8 +81,7 @@ public sealed class DonorTests
         Compare(Third, differs: true);
         Member.LosePower();
         Member.Start();
-        _agreements = new PeerAgreements(File);
-        var donor = new Donor(Member.Node!, _agreements);
+        var donor = new Donor(Member.Node!);
 
         donor.TrySend(Third).Should().Be("its data may be wrong");
         donor.TrySend(Asker).Should().Be("its data may be wrong");
@@ -134,7 +130,7 @@ public sealed class DonorTests
     }
 
     private void Compare(MemberId voter, bool differs, ulong index = 10) =>
-        _agreements.Record(voter, new DigestVerdict(new LogIndex(index), differs), removed: []);
+        Member.Node!.Agreements.Record(voter, new DigestVerdict(new LogIndex(index), differs), removed: []);
 
-    private string? Ask() => new Donor(Member.Node!, _agreements).TrySend(Asker);
+    private string? Ask() => new Donor(Member.Node!).TrySend(Asker);
 }

@@ -30,6 +30,7 @@ public sealed class LogRotTests
         (member.Status.Term >= term).Should().BeTrue();
         scene.Cluster.Until(() => !member.Disk.Exists(segment), "the removal of the damaged segment");
         Count(member, TraceKind.WalDamaged).Should().Be(1);
+        member.Node!.LogDamage.Should().Contain(segment);
     }
 
     [Fact]
@@ -89,6 +90,7 @@ public sealed class LogRotTests
 
         failures.Should().BeGreaterThan(1);
         Count(scene.Patient, TraceKind.WalDamaged).Should().Be(0);
+        scene.Patient.Node!.LogDamage.Should().BeNull();
     }
 
     [Fact]
@@ -130,14 +132,43 @@ public sealed class LogRotTests
         (whole.Value, cut.Revision.Value).Should().Be((1L + Keys + 9, 1L + Keys + 5));
     }
 
-    private static RecoveredData Recover(DamageScene scene, TestMember member) =>
-        new RecoverySource(member.Disk, scene.Options)
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Export_WithoutTheLogOrItsFirstSegment_HasTheStoresKeys_WhereARecoveryRefuses(bool isAllLost)
+    {
+        var scene = new DamageScene(members: 1);
+        var member = scene.Patient;
+        scene.Write("later", count: 300);
+        StopWithFlushedStore(scene, member);
+        var folder = scene.Options.WalDirectory;
+        var segments = member.Disk.List(folder).Where(static name => name.EndsWith(".wal", StringComparison.Ordinal));
+        using (var whole = SourceOf(scene, member).OpenEvenWithoutLog())
+            whole.LostLog.Should().BeNull();
+        foreach (var name in isAllLost ? segments : segments.Take(1))
+            member.Disk.Delete($"{folder}/{name}");
+        var left = member.Disk.List(folder);
+
+        using (var data = SourceOf(scene, member).OpenEvenWithoutLog())
+        {
+            data.LostLog.Should().Contain(isAllLost ? "there is no member's log" : "are missing");
+            data.Revision.Value.Should().Be(1 + Keys + 300);
+        }
+
+        member.Disk.List(folder).Should().Equal(left);
+        Invoking(() => Recover(scene, member)).Should().Throw<StorageException>();
+    }
+
+    private static RecoveredData Recover(DamageScene scene, TestMember member) => SourceOf(scene, member).Open();
+
+    private static RecoverySource SourceOf(DamageScene scene, TestMember member) =>
+        new(member.Disk, scene.Options)
         {
             OpenForReading = member.Stores.OpenForReading,
             OpenIncomplete = member.Stores.OpenForReading,
             Observe = static () => null,
             OnStep = static () => { },
-        }.Open();
+        };
 
     /// <summary>As after an orderly stop, the store has all entries, although the log need not say so.</summary>
     private static void StopWithFlushedStore(DamageScene scene, TestMember member)

@@ -21,7 +21,9 @@ public sealed class RepairDriverTests
     public RepairDriverTests()
     {
         _record = new RepairRecord(Patient.Disk, _scene.Options, () => _today);
-        _driver = new RepairDriver(Patient.Node!, Patient.KnownDamage, _record, static () => 0);
+        _driver = new RepairDriver(Patient.Node!, Patient.KnownDamage, Patient.Node!.Agreements, _record, static () =>
+            0
+        );
     }
 
     private TestMember Patient => _scene.Patient;
@@ -35,6 +37,23 @@ public sealed class RepairDriverTests
 
         Patient.Get("key7").Should().Be("value");
         _record.Count.Should().Be(1);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Difference_ThatIsSeenAfterTheSurvey_EndsTheFetch(bool isDonorAsked)
+    {
+        _scene.DamagePatient();
+        CarryOut(RunUntil<RepairStep.Survey>());
+        if (isDonorAsked)
+            CarryOut(RunUntil<RepairStep.Ask>());
+
+        var verdict = new DigestVerdict(new LogIndex(10), Differs: true);
+        Patient.Node!.Agreements.Record(_scene.Donor.Id, verdict, removed: []);
+
+        RunUntil<RepairStep.Report>().Problem.Should().Contain("its data was seen to differ");
+        _asked.Should().Be(isDonorAsked ? 1 : 0);
     }
 
     [Fact]

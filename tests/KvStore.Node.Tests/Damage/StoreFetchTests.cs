@@ -84,6 +84,31 @@ public sealed class StoreFetchTests
         _scene.Fetch(ownHistory).Problem.Should().Be(problem);
     }
 
+    [Theory]
+    [InlineData(StorageFailure.Io, CatchUpProblem.LeaderDamaged, 1)]
+    [InlineData(StorageFailure.NoSpace, CatchUpProblem.LeaderDiskFull, 0)]
+    public void Donor_ThatCannotCopyItsStore_LooksForDamage_UnlessItsDiskIsFull(
+        StorageFailure failure,
+        CatchUpProblem problem,
+        int scrubs
+    )
+    {
+        var donor = _scene.Donor;
+        var earlier = Count(donor, TraceKind.StoreScrubbed);
+        donor.StoreOptions.BeforeCall = call =>
+        {
+            if (call == Simulation.StoreCall.Checkpoint)
+                throw new StorageException(failure, "the copy has failed");
+        };
+
+        _scene.Ask();
+        _scene.Cluster.Run(TimeSpan.FromSeconds(1));
+
+        var sent = donor.Traced.Last(static traced => traced.Kind == TraceKind.SnapshotSendFinished);
+        sent.Detail.Should().StartWith(problem.Text());
+        Count(donor, TraceKind.StoreScrubbed).Should().Be(earlier + scrubs);
+    }
+
     [Fact]
     public void Donor_ThatIsDamagedToo_SendsNoStore_AndLearnsOfItsDamage()
     {

@@ -122,6 +122,25 @@ public sealed class DamagedRecoveryTests : IDisposable
     }
 
     [Fact]
+    public async Task Export_OfAStoreWithoutItsLog_HasItsKeys_AndSaysThatLaterWritesMayBeMissing()
+    {
+        await StartAsync();
+        var value = await PutAsync("stored");
+        await _member.TerminateAsync();
+        Directory.Delete(Data + "/member/wal", recursive: true);
+        var before = Checksums(Data);
+
+        var export = await Kvctl.Plain.RunAsync("export", "--data-dir", Data);
+        var recovery = await RecoverAsync("--force");
+
+        export.Output.Should().Contain(value.ToBase64());
+        export.Errors.Should().ContainAll("without the log", "--wal-dir", "lacks any writes after entry");
+        recovery.Errors.Should().Contain("kvctl export --data-dir");
+        (export.ExitCode, recovery.ExitCode).Should().Be((1, 1));
+        Checksums(Data).Should().Equal(before);
+    }
+
+    [Fact]
     public async Task DamagedLog_WhoseEntryTheStoreHas_StopsNoStart()
     {
         await StartAsync();

@@ -182,6 +182,41 @@ public sealed class RepairFromPeerTests
     }
 
     [Fact]
+    public async Task Member_ThatIsOutvoted_HandsOver_AndGivesNoBackup_AlsoAloneAfterARestart()
+    {
+        using var cluster = await ProcessCluster.MakeAsync(new() { Members = 3 });
+        var (sound, odd) = (cluster.Members[0], cluster.Members[1]);
+        using var backups = new TestFolder();
+        await SaveBackupAsync(backups, "right");
+        await SaveBackupAsync(backups, "wrong");
+        foreach (var member in cluster.Members)
+            await RestoreAsync(cluster, member, backups.Combine(member == odd ? "wrong.db" : "right.db"));
+        await cluster.StartMembersAsync([.. cluster.Members]);
+        await odd.UntilLoggedAsync("this member's data differs from the majority's");
+
+        await Until.TrueAsync(async () => await cluster.LeaderAsync() != odd);
+        await cluster.Ctl(sound).SucceedAsync("snapshot", "save", backups.Combine("sound.db"));
+        (await cluster.Ctl(odd).SucceedAsync("export")).Should().Contain("\"wrong\"");
+        foreach (var member in cluster.Members)
+            await member.KillAsync();
+        var recovery = await Kvctl.Plain.RunAsync(
+            "member",
+            "recover",
+            "--dry-run",
+            $"--data-dir={cluster.Folder(odd.Name)}"
+        );
+        recovery.Errors.Should().Contain("was seen to differ from the majority's");
+        odd.Start();
+
+        await Until.TrueAsync(async () =>
+        {
+            var saving = await cluster.Ctl(odd).RunAsync("snapshot", "save", backups.Combine("odd.db"));
+            saving.ExitCode.Should().NotBe(0);
+            return saving.Errors.Contains("differs from the majority's", StringComparison.Ordinal);
+        });
+    }
+
+    [Fact]
     public async Task StartupProbe_ThatAsksForReadiness_SucceedsOnce_DuringALongRepair()
     {
         using var disk = await HangingDisk.CreateAsync();

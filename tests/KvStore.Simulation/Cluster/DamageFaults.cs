@@ -25,6 +25,7 @@ public sealed class DamageFaults
     {
         _run = run;
         Differing = new DifferingData(run);
+        Log = new LogRot(run);
     }
 
     /// <summary>What a hundred seeds must reach. Each minimum is about a quarter of the average.</summary>
@@ -37,6 +38,9 @@ public sealed class DamageFaults
             ["fault: store damaged: SlowSector"] = 10,
             ["fault: an error that passes"] = 55,
             ["fault: a member's data differs"] = 8,
+            ["fault: rot behind the store"] = 30,
+            ["segments were removed after damage"] = 200,
+            ["an outvoted member was the leader"] = 5,
             ["a read met damage"] = 100,
             ["a watch stream met damage"] = 100,
             ["the store failed a lane: StartAgain"] = 10,
@@ -63,6 +67,8 @@ public sealed class DamageFaults
         };
 
     internal DifferingData Differing { get; }
+
+    internal LogRot Log { get; }
 
     private static ReadOnlySpan<byte> LeftoverRecord => "mleftover"u8;
 

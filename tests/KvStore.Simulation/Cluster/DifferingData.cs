@@ -1,3 +1,4 @@
+using KvStore.Node;
 using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.StateMachine;
@@ -6,7 +7,8 @@ namespace KvStore.Simulation;
 
 /// <summary>
 /// Lets one founder begin with other data, as after a restore from the wrong backup, and checks that no repair spreads
-/// it (DAMAGE-5). The difference is a record that only the digests and this checker see.
+/// it (DAMAGE-5), nor a snapshot once it is known (DAMAGE-8). The difference is a record that only the digests and this
+/// checker see.
 /// </summary>
 internal sealed class DifferingData(NodeRun run)
 {
@@ -14,7 +16,14 @@ internal sealed class DifferingData(NodeRun run)
     private readonly HashSet<(SimulatedProcess Donor, MemberId Asker)> _asked = [];
     private readonly HashSet<MemberId> _forgetful = [];
     private readonly HashSet<MemberId> _storeless = [];
+
+    /// <summary>The voters that the odd member has seen as a majority against it.</summary>
+    private readonly HashSet<MemberId> _majority = [];
     private NodeMember? _odd;
+    private bool _isEnded;
+
+    /// <summary>True once a member has seen the odd member as the only voter, and so as a majority.</summary>
+    private bool _wasOnlyVoter;
 
     /// <summary>
     /// True once a snapshot has changed who has the other data. Earlier comparisons are then out of date.
@@ -25,10 +34,17 @@ internal sealed class DifferingData(NodeRun run)
 
     private static ReadOnlySpan<byte> Record => "mdiffers"u8;
 
-    public static IReadOnlyList<DigestPoint> DigestOf(NodeMember member)
+    private bool IsOddOutvoted =>
+        _odd is { IsUp: true, Node.Status.Members: var members }
+        && !_hasMoved
+        && !_isEnded
+        && !_forgetful.Contains(_odd.Id)
+        && members.Any(member => _majority.Contains(member.Id));
+
+    public IReadOnlyList<DigestPoint> DigestOf(NodeMember member)
     {
         var digest = member.Node!.Applied.Digest;
-        return HasOtherData(member)
+        return HasOtherData(member) && !_isEnded
             ? [.. digest.Select(static point => point with { Checksum = ~point.Checksum })]
             : digest;
     }
@@ -45,7 +61,57 @@ internal sealed class DifferingData(NodeRun run)
         store.Flush();
     }
 
-    public void OnSeen(NodeMember member, MemberId voter) => _seen.Add((member.Id, voter));
+    /// <summary>Moves the leadership to the odd member, as an operator may.</summary>
+    public void MakeOddLead()
+    {
+        if (_odd is null || run.Leader is not { } leader)
+            return;
+        var request = new RequestId(run.World.Chance.NextUInt64() | (1UL << 63));
+        leader.Process!.Run(() => leader.Node!.TryAsk(request, new NodeRequest.TransferLeadership(_odd.Id)));
+    }
+
+    /// <summary>
+    /// Call this in a healed cluster. Checks that an outvoted member does not keep the leadership. Then ends the
+    /// difference, as a restart of the digest may, and checks that no member stays outvoted.
+    /// </summary>
+    public void End()
+    {
+        if (IsOddOutvoted)
+            run.World.Sometimes("a healed cluster had an outvoted member");
+        run.Must(() => !IsOddOutvoted || run.Leader != _odd, "DAMAGE-8: an outvoted member keeps the leadership");
+        _isEnded = true;
+        run.Must(
+            () => run.Active.All(static member => member.Node is not { IsOutvoted: true }),
+            "DAMAGE-8: a member stays outvoted after the difference has ended"
+        );
+    }
+
+    /// <summary>Call this after each round of comparisons, with the voters that have differed in it.</summary>
+    public void OnSeen(NodeMember member, IReadOnlyList<NodeMember> differing)
+    {
+        foreach (var voter in differing)
+            _seen.Add((member.Id, voter.Id));
+        var node = member.Node!;
+        var voters = node.Status.Members.Where(static listed => !listed.IsLearner).ToList();
+        _wasOnlyVoter |= voters is [var only] && only.Id == _odd?.Id;
+        if (node.IsOutvoted && !HasOtherData(member) && !_hasMoved && !_wasOnlyVoter)
+            run.World.Fail($"DAMAGE-8: member {member.Id} has the majority's data, but counts as outvoted");
+        if (member != _odd)
+            return;
+        var byEntry = node.Applied.Digest.Select(point =>
+            differing.Where(voter => voter.Node!.Applied.Digest.Contains(point)).ToList()
+        );
+        if (byEntry.LastOrDefault(holders => holders.Count > voters.Count / 2) is { } majority)
+            _majority.UnionWith(majority.Select(static voter => voter.Id));
+        if (IsOddOutvoted && node.Status.IsLeader)
+            run.World.Sometimes("an outvoted member was the leader");
+    }
+
+    public void OnSending(NodeMember member, MemberId to)
+    {
+        if (member == _odd && IsOddOutvoted)
+            run.World.Fail($"DAMAGE-8: member {member.Id} is outvoted, and sends its store to {to}");
+    }
 
     public void OnSeenStoreless(MemberId member) => _storeless.Add(member);
 

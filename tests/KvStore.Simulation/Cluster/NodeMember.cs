@@ -46,7 +46,7 @@ internal sealed class NodeMember : IReplies<Reply>
 
     public SimulatedStoreProvider Stores { get; }
 
-    /// <summary>The directory of the member's store, as its last node knew it.</summary>
+    /// <summary>The directory of the member's store, as its running node or else its catalog names it.</summary>
     public string? StorePath
     {
         get => Node?.StorePath ?? field;
@@ -75,6 +75,9 @@ internal sealed class NodeMember : IReplies<Reply>
     /// <summary>True if the member was removed from the cluster and is shut down permanently.</summary>
     public bool IsRetired { get; private set; }
 
+    /// <summary>True if the log has rot that no start has met yet.</summary>
+    public bool HasRotSinceStart { get; private set; }
+
     public int SnapshotsBegun { get; set; }
 
     public int SnapshotsInstalled { get; set; }
@@ -85,8 +88,11 @@ internal sealed class NodeMember : IReplies<Reply>
     {
         if (IsRetired || Process is { IsAlive: true })
             return;
-        (StorePath, KnownVoters) = (StorePath, KnownVoters);
+        var knownVoters = KnownVoters;
         Node = null;
+        KnownVoters = knownVoters;
+        // A process that ends while it adopts a snapshot knows another store than its catalog on disk does.
+        StorePath = _run.Damage is null ? null : StoppedMember.TryFind(Disk.View(), Stores, _run.Options);
         _known = new KnownDamage();
         Repairs = null;
         var process = new SimulatedProcess(_run.World, Id, OnEnded)
@@ -105,7 +111,7 @@ internal sealed class NodeMember : IReplies<Reply>
         process.Run(() =>
         {
             if (next is not null)
-                Close(stopped);
+                Close(stopped, next.WhileStopped);
             if (next?.Fetched is { } fetched)
                 Install(fetched);
             if (next is { Decision: AfterFailure.Examine or AfterFailure.Fetch })
@@ -117,6 +123,9 @@ internal sealed class NodeMember : IReplies<Reply>
 
     /// <summary>Stops the member within its process, installs the fetched store, if any, and starts again.</summary>
     public void RestartWith(StoreFetch? fetched) => Continue(new Continuation { Fetched = fetched });
+
+    /// <summary>Stops the member in order, acts on its files, and starts it again.</summary>
+    public void RestartAround(Action whileStopped) => Continue(new Continuation { WhileStopped = whileStopped });
 
     /// <summary>
     /// Kills the process. The member restarts after the given absence, by default within a few seconds.
@@ -175,7 +184,9 @@ internal sealed class NodeMember : IReplies<Reply>
         if (_failures.IsStoreSuspected)
             _known.AskForPass();
         var options = _run.Options with { Priority = _run.Sites.PriorityOf(Id) };
-        var node = KvNode.Start(PlatformOf(process, hasStore: true), options, _plan);
+        var platform = PlatformOf(process, hasStore: true);
+        var node = KvNode.Start(platform, options, _plan);
+        HasRotSinceStart = false;
         _running = node;
         _startedAt = _run.World.Now;
         Node = node;
@@ -188,7 +199,7 @@ internal sealed class NodeMember : IReplies<Reply>
         _run.Network.Connect(process, new Inbox(node));
         _run.Archive?.Start(Id, node);
         TickLater(process, () => node.Tick(process.Now));
-        BeginRepairs(node);
+        BeginRepairs(node, platform);
     }
 
     /// <summary>These runs have no handshakes, so the identity file that one would have left is written here.</summary>
@@ -209,12 +220,12 @@ internal sealed class NodeMember : IReplies<Reply>
             platform.Network.SetPeer(peer.Id, []);
         _run.Network.Connect(process, node);
         TickLater(process, node.Tick);
-        BeginRepairs(node);
+        BeginRepairs(node, platform);
     }
 
-    private void BeginRepairs(IRepairTarget target)
+    private void BeginRepairs(IRepairTarget target, NodePlatform platform)
     {
-        Repairs = _run.Damage is null ? null : new SimulatedRepairs(_run, this, target, _known);
+        Repairs = _run.Damage is null ? null : new SimulatedRepairs(_run, this, target, platform);
         Repairs?.Begin();
     }
 
@@ -238,9 +249,10 @@ internal sealed class NodeMember : IReplies<Reply>
     }
 
     /// <summary>Stops in order. A store may lose what it has not flushed even then.</summary>
-    private void Close(IDisposable? stopped)
+    private void Close(IDisposable? stopped, Action? whileStopped)
     {
         stopped?.Dispose();
+        whileStopped?.Invoke();
         Stores.Crash();
         Disk.Kill();
     }
@@ -266,6 +278,7 @@ internal sealed class NodeMember : IReplies<Reply>
             Files = Disk,
             Stores = Stores,
             Damage = _known,
+            Agreements = new PeerAgreements(new AgreementFile(Disk, _run.Options)),
             Network = new Link(_run.Network.LinkOf(process), this),
             Lanes = new SimulatedLanes(process),
             Replies = this,
@@ -314,12 +327,12 @@ internal sealed class NodeMember : IReplies<Reply>
     }
 
     /// <summary>Leaves only a little free space on the disk for a while.</summary>
-    public void FillDisk(TimeSpan until)
+    public void FillDisk(TimeSpan until, long freeBytes)
     {
         _run.World.Sometimes("fault: disk full");
         _run.Damage?.Differing.OnDiskFault(this);
         _isDiskFull = true;
-        Disk.CapacityBytes = Disk.UsedBytes + _run.World.Chance.Below(20_000);
+        Disk.CapacityBytes = Disk.UsedBytes + freeBytes;
         _run.World.After(until, () =>
         {
             _isDiskFull = false;
@@ -343,8 +356,13 @@ internal sealed class NodeMember : IReplies<Reply>
         var length = Disk.ReadAll(path).Length;
         if (length == 0)
             return;
+        RotBit(path, _run.World.Chance.Below(length));
+    }
+
+    public void RotBit(string path, int offset)
+    {
         _isRotten = true;
-        var offset = _run.World.Chance.Below(length);
+        HasRotSinceStart = true;
         Disk.Rot(path, offset, _run.World.Chance.Below(8));
         _run.World.Sometimes("fault: bit rot");
         _run.World.Note($"member {Id}: bit rot in {path} at {offset}");
@@ -361,6 +379,8 @@ internal sealed class NodeMember : IReplies<Reply>
     private sealed record Continuation
     {
         public StoreFetch? Fetched { get; init; }
+
+        public Action? WhileStopped { get; init; }
 
         public StorageException? Failure { get; init; }
 

@@ -287,7 +287,11 @@ public sealed class NodeRun
         _operator.Watch();
         Repeat(Faults.MembershipEvery, _operator.Change);
         Repeat(Faults.DiskFullEvery, () =>
-            AnyMember().FillDisk(World.Between(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(8)))
+            AnyMember()
+                .FillDisk(
+                    World.Between(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(8)),
+                    freeBytes: World.Chance.Below(20_000)
+                )
         );
         Repeat(Plan.CrashEvery, () => AnyMember().Kill());
         Repeat(Plan.DiskFaultEvery, BreakADisk);
@@ -311,6 +315,8 @@ public sealed class NodeRun
             Repeat(TimeSpan.FromSeconds(8), Damage.FailReadsBriefly);
             Repeat(TimeSpan.FromSeconds(8), Damage.LeaveFolder);
             Repeat(TimeSpan.FromSeconds(8), () => AnyMember().RotBit());
+            Repeat(TimeSpan.FromSeconds(10), Damage.Log.RotBehindStore);
+            Repeat(TimeSpan.FromSeconds(5), Damage.Differing.MakeOddLead);
         }
 
         World.RunUntil(new Instant(_safetyPhase.Ticks));
@@ -340,6 +346,7 @@ public sealed class NodeRun
         Clients.Stop();
         Must(() => _operator.IsDone, "a member is not replaced or promoted for ever");
         Must(HasConverged, "the healed cluster does not converge");
+        Damage?.Differing.End();
         Must(HasSettled, "the healed cluster does not settle");
         Sites.MustComeToRest();
         if (World.Failure is null && World.Chance.Chance(1, 2))

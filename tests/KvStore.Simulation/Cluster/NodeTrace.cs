@@ -29,6 +29,15 @@ internal sealed class NodeTrace(NodeMember member, NodeRun run) : ITraceSink
                 member.SnapshotsInstalled++;
                 run.Damage?.CheckStore(member);
                 break;
+            case TraceKind.SnapshotSendStarted:
+                run.Damage?.Differing.OnSending(member, new MemberId(traceEvent.A));
+                break;
+            case TraceKind.WalDamaged:
+                run.Damage?.Log.OnDamageFound(member);
+                break;
+            case TraceKind.WalPrefixRemoved:
+                run.Damage?.Log.OnSegmentsRemoved(member);
+                break;
             case TraceKind.LeaseExpired:
                 run.Clients.Leases.OnExpired(new LeaseId((long)traceEvent.A));
                 break;

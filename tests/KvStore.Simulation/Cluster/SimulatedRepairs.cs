@@ -27,18 +27,18 @@ internal sealed class SimulatedRepairs
     private readonly Donor? _donor;
     private StoreFetch? _asked;
 
-    public SimulatedRepairs(NodeRun run, NodeMember member, IRepairTarget target, KnownDamage damage)
+    public SimulatedRepairs(NodeRun run, NodeMember member, IRepairTarget target, NodePlatform platform)
     {
         _run = run;
         _member = member;
         _process = member.Process!;
         _target = target;
-        _agreements = new PeerAgreements(new AgreementFile(member.Disk, run.Options));
+        _agreements = platform.Agreements;
         var record = new RepairRecord(member.Disk, run.Options, () =>
             DateTimeOffset.UnixEpoch.AddTicks(World.Now.Ticks * WallClockRate)
         );
-        _driver = new RepairDriver(target, damage, record, static () => DamageFaults.History);
-        _donor = target is KvNode node ? new Donor(node, _agreements) : null;
+        _driver = new RepairDriver(target, platform.Damage, _agreements, record, static () => DamageFaults.History);
+        _donor = target is KvNode node ? new Donor(node) : null;
     }
 
     /// <summary>The stranger that has taken the place of the present donor, or null.</summary>
@@ -122,7 +122,7 @@ internal sealed class SimulatedRepairs
             IsStoreless = isStoreless,
             Agreement = _agreements.With(id),
             ChecksItself = _run.Network.Features(id).HasFlag(PeerFeatures.ComparedDonors),
-            Digest = peer is null ? [] : DifferingData.DigestOf(peer),
+            Digest = peer is null ? [] : Differing.DigestOf(peer),
             IsLearner = listed.IsLearner,
             IsLeader = _member.Node?.Status.Leader == id,
         };
@@ -174,19 +174,16 @@ internal sealed class SimulatedRepairs
 
     private void CompareLater(KvNode node) => _process.After(World.Between(TimeSpan.Zero, _comparisonPauseMax), () =>
         {
-            foreach (var voter in node.Status.Members.Where(static member => !member.IsLearner))
-                Compare(node, voter.Id);
+            Compare(node);
             CompareLater(node);
         });
 
-    private void Compare(KvNode node, MemberId voter)
+    private void Compare(KvNode node)
     {
-        if (Reach(voter) is not { } peer)
-            return;
-        if (DigestVerdict.Of(DifferingData.DigestOf(_member), DifferingData.DigestOf(peer)) is not { } verdict)
-            return;
-        _agreements.Record(voter, verdict, node.Status.RemovedMembers);
-        if (verdict.Differs)
-            Differing.OnSeen(_member, voter);
+        var verdicts = _agreements.Compare(node.Status, Differing.DigestOf(_member), voter =>
+            Reach(voter) is { } peer ? Differing.DigestOf(peer) : []
+        );
+        var differing = verdicts.Where(static compared => compared.Value.Differs);
+        Differing.OnSeen(_member, [.. differing.Select(compared => Reach(compared.Key)!)]);
     }
 }

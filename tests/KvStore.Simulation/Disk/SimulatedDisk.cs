@@ -37,6 +37,12 @@ public sealed class SimulatedDisk : IFileSystem
     /// <summary>A place in a file, which fails each read that includes it.</summary>
     public (string Path, long Offset)? BadSector { get; set; }
 
+    /// <summary>Hears the offset and the length of each read of a file.</summary>
+    public Action<long, long>? OnRead { get; set; }
+
+    /// <summary>Hears the offset and the length of each part of a file that is to leave the page cache.</summary>
+    public Action<long, long>? OnEvicted { get; set; }
+
     public long UsedBytes => Sum(_root);
 
     public DiskSpace SpaceOf(string directory) => new(CapacityBytes, Math.Max(CapacityBytes - UsedBytes, 0));
@@ -103,9 +109,14 @@ public sealed class SimulatedDisk : IFileSystem
     }
 
     /// <summary>Copies the files as a process sees them. All of the copy is durable.</summary>
-    public SimulatedDisk Copy()
+    public SimulatedDisk Copy() => CopyWith(_prng.Fork());
+
+    /// <summary>As <see cref="Copy"/>, for a checker: it draws no random number, so it leaves the run as it is.</summary>
+    public SimulatedDisk View() => CopyWith(new Prng(0));
+
+    private SimulatedDisk CopyWith(Prng prng)
     {
-        var copy = new SimulatedDisk(_prng.Fork());
+        var copy = new SimulatedDisk(prng);
         _root.CopyTo(copy._root);
         return copy;
     }

@@ -51,8 +51,11 @@ internal sealed class SimulatedFile : IFile
             return 0;
         var count = (int)Math.Min(destination.Length, _inode.Length - offset);
         _inode.Cached.Slice((int)offset, count).CopyTo(destination);
+        _disk.OnRead?.Invoke(offset, count);
         return count;
     }
+
+    public void Evict(long offset, long bytes) => _disk.OnEvicted?.Invoke(offset, bytes);
 
     public void Truncate(long length)
     {

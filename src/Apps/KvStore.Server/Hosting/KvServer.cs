@@ -279,7 +279,6 @@ internal sealed class KvServer : IAsyncDisposable
         var api = _parts.Api with
         {
             RecentRepairs = () => _parts.Repairs.Count,
-            AgreementFile = new AgreementFile(_parts.Files, NodeSetup.DirectoriesInUse(_parts)),
             Audit = _audit?.Trail,
             ArchiveStatus = _archive is null ? null : _archive.Status,
             HadArchive = hadArchive,

@@ -86,7 +86,8 @@ internal static class NodeSetup
         if (hasLog)
             _ = new IdentityFile(platform.Files, node).Read();
         await new LayoutConversion(parts, node).RunIfAskedAsync(stop);
-        return KvNode.Start(platform, node, plan);
+        var agreements = new PeerAgreements(new AgreementFile(parts.Files, DirectoriesInUse(parts)));
+        return KvNode.Start(platform with { Agreements = agreements }, node, plan);
     }
 
     /// <summary>Creates the <see cref="HistoryGate"/>, which decides which peers may connect.</summary>

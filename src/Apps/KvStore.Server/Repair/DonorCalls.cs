@@ -17,7 +17,7 @@ internal static class DonorCalls
 
     public static void AnswerPeers(RunningMember member)
     {
-        var donor = new Donor(member.Node, member.Services.Digests.Agreements);
+        var donor = new Donor(member.Node);
         member.Peers.Network.Handle(SendMethod, (from, _, _) =>
             donor.TrySend(from) is { } refusal
                 ? throw new GrpcException(StatusCode.FailedPrecondition, refusal)

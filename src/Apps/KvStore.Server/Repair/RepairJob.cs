@@ -41,10 +41,9 @@ internal sealed class RepairJob(
             return others.Select(peer => new KnownPeer(peer.Id, peer.IsLearner, IsLeader: peer.Id == status.Leader));
         }
 
-        var driver = new RepairDriver(member.Node, parts.Damage, parts.Repairs, () => member.Gate.History);
-        return new RepairJob(parts, driver, member.Peers.Network, member.Services.Digests.Agreements, _ =>
-            Task.FromResult(ListPeers())
-        );
+        var agreements = member.Node.Agreements;
+        var driver = new RepairDriver(member.Node, parts.Damage, agreements, parts.Repairs, () => member.Gate.History);
+        return new RepairJob(parts, driver, member.Peers.Network, agreements, _ => Task.FromResult(ListPeers()));
     }
 
     /// <summary>Sleeps while the store is sound. Returns when another store must be installed.</summary>

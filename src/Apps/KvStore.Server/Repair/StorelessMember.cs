@@ -65,8 +65,8 @@ internal sealed class StorelessMember(ServerParts parts, StorageException failur
         var dialling = DialListedPeersAsync(node, network, ending.Token);
         try
         {
-            var driver = new RepairDriver(node, parts.Damage, parts.Repairs, () => node.History);
             var agreements = new PeerAgreements(new AgreementFile(parts.Files, options));
+            var driver = new RepairDriver(node, parts.Damage, agreements, parts.Repairs, () => node.History);
             var job = new RepairJob(parts, driver, network, agreements, token =>
                 ListPeersAsync(node, gate, network, token)
             );

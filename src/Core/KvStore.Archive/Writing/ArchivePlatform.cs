@@ -30,6 +30,7 @@ public sealed record ArchivePlatform
     internal bool IsDistrusted(NodeStatus status) =>
         status.Quarantine is not null
         || status.Suspension is { HasOtherData: true }
+        || Node.IsOutvoted
         || Node.Applied.IsSuspected(status.Self);
 
     /// <summary>

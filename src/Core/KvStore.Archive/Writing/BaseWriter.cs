@@ -111,6 +111,8 @@ internal sealed class BaseWriter(
         var lastBegan = default(Instant?);
         foreach (var frame in frames)
         {
+            if (platform.IsDistrusted(platform.Node.Status))
+                throw new ArchiveException("cannot write a base: this member's data may be wrong");
             var began = platform.Node.Now;
             var isLast = frame.Header.Kind == FrameKind.Base;
             // Give up if no part was uploaded for half of DeletionGrace: after a full DeletionGrace without a new part,

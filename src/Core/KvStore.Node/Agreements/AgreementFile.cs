@@ -10,13 +10,16 @@ namespace KvStore.Node;
 /// Older releases ignore it.
 /// </summary>
 /// <remarks>
-/// Each voter has a record of its ID (8 bytes), the verdict's index (8), and 1 if it differs or else 0 (1). The CRC-32C
-/// of the records follows (4). Numbers are little-endian.
+/// Each voter has a record of its ID (8 bytes), the verdict's index (8), and the verdict (1): 0 if it agrees, 1 if it
+/// differs, and 2 if it also outvotes this member. The CRC-32C of the records follows (4). Numbers are little-endian.
 /// </remarks>
 public sealed class AgreementFile(IFileSystem files, NodeOptions options)
 {
     private const int RecordBytes = 17;
     private const int SumBytes = 4;
+    private const byte AgreesCode = 0;
+    private const byte DiffersCode = 1;
+    private const byte OutvotesCode = 2;
 
     /// <summary>A cluster has a few voters, so a longer file is damaged.</summary>
     private const int FileBytesMax = 64 << 10;
@@ -70,7 +73,12 @@ public sealed class AgreementFile(IFileSystem files, NodeOptions options)
         {
             BinaryPrimitives.WriteUInt64LittleEndian(rest, voter.Value);
             BinaryPrimitives.WriteUInt64LittleEndian(rest[8..], verdict.Index.Value);
-            rest[16] = verdict.Differs ? (byte)1 : (byte)0;
+            rest[16] = verdict switch
+            {
+                { Outvotes: true } => OutvotesCode,
+                { Differs: true } => DiffersCode,
+                _ => AgreesCode,
+            };
             rest = rest[RecordBytes..];
         }
 
@@ -90,7 +98,9 @@ public sealed class AgreementFile(IFileSystem files, NodeOptions options)
         {
             var voter = new MemberId(BinaryPrimitives.ReadUInt64LittleEndian(records));
             var index = new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(records[8..]));
-            verdicts = verdicts.SetItem(voter, new DigestVerdict(index, Differs: records[16] != 0));
+            var code = records[16];
+            var verdict = new DigestVerdict(index, Differs: code != AgreesCode) { Outvotes = code == OutvotesCode };
+            verdicts = verdicts.SetItem(voter, verdict);
         }
 
         return verdicts;

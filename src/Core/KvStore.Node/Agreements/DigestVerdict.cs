@@ -6,6 +6,11 @@ namespace KvStore.Node;
 /// <summary>Whether two members' digests differ at the latest entry for which both have one (ADR 0078).</summary>
 public readonly record struct DigestVerdict(LogIndex Index, bool Differs)
 {
+    /// <summary>
+    /// True if the other member differs, and was seen to have the data of a majority of the voters (DAMAGE-8).
+    /// </summary>
+    public bool Outvotes { get; init; }
+
     public Agreement Agreement => Differs ? Agreement.Differs : Agreement.Agrees;
 
     /// <summary>Null if the digests have no entry in common.</summary>

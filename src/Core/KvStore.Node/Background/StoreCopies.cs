@@ -6,7 +6,12 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>Copies of the store for callers. Each copy keeps the store's files on disk until it is returned.</summary>
-internal sealed class StoreCopies(NodeOptions options, StoreCatalog catalog, IReplies<Reply> replies)
+internal sealed class StoreCopies(
+    NodeOptions options,
+    StoreCatalog catalog,
+    Func<bool> isOutvoted,
+    IReplies<Reply> replies
+)
 {
     private readonly List<StoreCopy> _out = [];
 
@@ -16,6 +21,13 @@ internal sealed class StoreCopies(NodeOptions options, StoreCatalog catalog, IRe
         // backup have no request ID, and are never skipped.
         if (!request.IsNone && !options.Applier.IsAwaitedHere(request))
             return;
+        if (isOutvoted())
+        {
+            copy.Failure = "its data differs from the majority's";
+            replies.Complete(request, Reply.Refused(request, KvStoreErrors.Outvoted));
+            return;
+        }
+
         if (_out.Count >= options.StoreCopiesMax)
         {
             replies.Complete(request, Reply.Refused(request, Overload.StoreCopies.Error));

@@ -73,7 +73,7 @@ public static class MemberData
             $"{options.WalDirectory}: the log is missing, but the store in {options.StoreDirectory} has {describeStore()}: "
                 + (newest is null ? "later entries are lost; " : $"later entries are lost with {newest}; ")
                 + "put the log back (is its disk mounted?), or "
-                + Remedies.Rejoin
+                + $"{Remedies.Rejoin}; {Remedies.SaveStoreAlone}"
         );
     }
 }

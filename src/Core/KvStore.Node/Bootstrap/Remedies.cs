@@ -26,6 +26,9 @@ public static class Remedies
         "stop this member, and save its readable keys with \"kvctl export --data-dir DIR\". Then run \"kvctl member recover\", "
         + "whose --dry-run lists the keys that it loses, or restore a backup";
 
+    /// <summary>Follows the advice for a log that is missing or unusable.</summary>
+    public const string SaveStoreAlone = "\"kvctl export --data-dir DIR\" saves the keys of a store without its log";
+
     /// <summary>The way out for a refused directory, and what it costs (FENCE-3).</summary>
     public const string AfterRefusal =
         $"{Rejoin}. Data that began empty or was restored can look newer than it is, "

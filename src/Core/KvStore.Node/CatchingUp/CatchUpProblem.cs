@@ -12,6 +12,8 @@ public enum CatchUpProblem : byte
 
     /// <summary>The leader cannot make a copy of its store, usually because its disk is full.</summary>
     LeaderDiskFull = 4,
+
+    /// <summary>The alarm CORRUPT casts doubt on the leader's data, or the leader is outvoted (DAMAGE-8).</summary>
     LeaderSuspected = 5,
     Damaged = 6,
     NoProgress = 7,
@@ -55,7 +57,7 @@ public static class CatchUpProblems
             CatchUpProblem.LeaderDiskFull =>
                 "the leader cannot make a copy of its store; free space on its disk, or read the cause in its log",
             CatchUpProblem.LeaderSuspected =>
-                "the leader's data may be wrong (alarm CORRUPT); remove the member that differs, and disarm the alarm",
+                "the leader's data may be wrong; remove the member that differs, and disarm the alarm CORRUPT if it is raised",
             CatchUpProblem.Damaged =>
                 "the snapshot has failed the member's checks; read its log, and compare the hashes of the other members",
             CatchUpProblem.NoProgress =>

@@ -39,6 +39,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     private readonly MemberPublisher _publisher;
     private readonly StatusPublisher _status;
     private readonly Vitals _vitals;
+    private readonly PeerAgreements _agreements;
     private readonly RenewalProbes _probes;
     private readonly CatchUpReports _catchUps;
     private readonly HashSet<MemberId> _unreachable = [];
@@ -69,6 +70,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         _peers = peers;
         _status = status;
         _vitals = vitals;
+        _agreements = platform.Agreements;
         _probes = new RenewalProbes(options, raft);
         _catchUps = new CatchUpReports(options, raft, sender, store);
         _dates = new CommandDates(platform.Changes);
@@ -77,7 +79,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         _changes = new MembershipQueue(options, raft, _self, this);
         _rolls = new RollCalls(options, raft, _self, _replies);
         _transfer = new LeadershipTransfer(options, raft, _self);
-        _preferred = new PreferredLeader(options, raft, platform.Network, store);
+        _preferred = new PreferredLeader(options, raft, platform.Network, store, _agreements);
         _retention = new LogRetention(options, raft, _self, store, outboxes.Log);
         _publisher = new MemberPublisher(options, _self, store, platform.Damage, raft.LastIndex);
         _suspension = platform.Files.Exists(options.DiffersMarker) ? Suspension.ForOtherData : null;
@@ -104,6 +106,8 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     /// on the same thread.
     /// </summary>
     public bool PostsLast => true;
+
+    private bool IsOutvoted => _agreements.IsOutvotedAmong(_peers.Members.Members);
 
     public void Handle(ReadOnlySpan<ConsensusMessage> batch)
     {
@@ -397,7 +401,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         ProposeOwnAttributes();
         _status.OnTick(_raft);
         _status.CatchUps = _catchUps.Tick(now, _status.Peers);
-        _preferred.Tick(now, _status.Peers);
+        _preferred.Tick(now, _status.Peers, IsOutvoted);
         ReleaseHeld();
     }
 
@@ -408,6 +412,9 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
             ? null
             : _suspension ?? (_vitals.LacksDisk ? Suspension.ForDisk : null);
         _raft.Health = _status.Suspension is null ? _vitals.Health : MemberHealth.Sick;
+        // No leader hands over to a slow member by choice. But it can be elected, as it must if its log is the longest.
+        if (_raft.Health == MemberHealth.Healthy && IsOutvoted)
+            _raft.Health = MemberHealth.Slow;
         _raft.TakesNoEntries = _status.Suspension is { TakesEntries: false };
     }
 

@@ -6,13 +6,22 @@ namespace KvStore.Node;
 
 /// <summary>
 /// Transfers the leadership to the healthy voter with the highest priority, if that is above this member's (ADR 0071).
-/// It is slow to act, because each change of leader pauses writes briefly and extends all leases. Owned by the
-/// Consensus lane, which calls it at each tick, in every role.
+/// It is slow to act, because each change of leader pauses writes briefly and extends all leases. But an outvoted
+/// leader sends no snapshots (DAMAGE-8), so it ranks below every priority, and acts soon. Owned by the Consensus lane,
+/// which calls it at each tick, in every role.
 /// </summary>
-internal sealed class PreferredLeader(NodeOptions options, RaftCore raft, IPeerNetwork network, PublishedStore store)
+internal sealed class PreferredLeader(
+    NodeOptions options,
+    RaftCore raft,
+    IPeerNetwork network,
+    PublishedStore store,
+    PeerAgreements agreements
+)
 {
     /// <summary>The successor must have been healthy for this many election timeouts in a row.</summary>
     private const int HealthyTimeouts = 10;
+
+    private const int HealthyTimeoutsIfOutvoted = 1;
 
     /// <summary>The backoff after a failed transfer doubles at most this many times, to about ten minutes.</summary>
     private const int BackoffDoublingsMax = 6;
@@ -55,20 +64,22 @@ internal sealed class PreferredLeader(NodeOptions options, RaftCore raft, IPeerN
         }
     }
 
-    public void Tick(Instant now, IReadOnlyList<PeerStatus> peers)
+    public void Tick(Instant now, IReadOnlyList<PeerStatus> peers, bool isOutvoted)
     {
         if (now >= _committed.At)
             _committed = (_committed.Next, raft.CommitIndex, now + (options.ElectionTimeout / 2));
         if (raft.Role != RaftRole.Leader && _attempts > 0)
             OnLeadershipLost(now);
         _passedOver.Remove(raft.Leader);
-        var mayTransfer = raft.Role == RaftRole.Leader && !raft.IsTransferring && !raft.Membership.IsJoint;
-        var best = mayTransfer ? Best(peers, now) : MemberId.None;
+        var mayTransfer = raft.Role == RaftRole.Leader && !raft.IsTransferring;
+        var seeksSuccessor = mayTransfer && (isOutvoted || !raft.Membership.IsJoint);
+        var best = seeksSuccessor ? Best(peers, isOutvoted, now) : MemberId.None;
         if (best != _candidate.Member)
             _candidate = (best, now);
-        var healthyTimeMin = options.ElectionTimeout * (HealthyTimeouts << Math.Min(_attempts, BackoffDoublingsMax));
+        var timeouts = isOutvoted ? HealthyTimeoutsIfOutvoted : HealthyTimeouts;
+        var healthyTimeMin = options.ElectionTimeout * (timeouts << Math.Min(_attempts, BackoffDoublingsMax));
         var hasBeenHealthy = !best.IsNone && now - _candidate.Since >= healthyTimeMin;
-        if (hasBeenHealthy && !IsHeld(now) && raft.TransferLeadership(best))
+        if (hasBeenHealthy && (isOutvoted || !IsHeld(now)) && raft.TransferLeadership(best))
         {
             _attempts++;
             _lastAttempt = (best, now);
@@ -109,12 +120,14 @@ internal sealed class PreferredLeader(NodeOptions options, RaftCore raft, IPeerN
     /// The healthy voter with the highest priority above this member's, or none. In a tie the current candidate wins,
     /// so that it keeps its healthy time.
     /// </summary>
-    private MemberId Best(IReadOnlyList<PeerStatus> peers, Instant now)
+    private MemberId Best(IReadOnlyList<PeerStatus> peers, bool isOutvoted, Instant now)
     {
         var best = MemberId.None;
-        var highest = options.Priority;
+        var highest = isOutvoted ? int.MinValue : options.Priority;
         foreach (var peer in peers)
         {
+            if (isOutvoted && agreements.With(peer.Member) == Agreement.Agrees)
+                continue;
             var priority = network.PriorityOf(peer.Member);
             var isCandidateInTie = priority == highest && !best.IsNone && peer.Member == _candidate.Member;
             var isBetter = priority > highest || isCandidateInTie;

@@ -5,7 +5,7 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>Answers the peers that ask a running member for its store. That needs no leader. Any thread.</summary>
-public sealed class Donor(KvNode node, PeerAgreements agreements)
+public sealed class Donor(KvNode node)
 {
     private ImmutableHashSet<MemberId> _askers = [];
 
@@ -25,12 +25,14 @@ public sealed class Donor(KvNode node, PeerAgreements agreements)
             .Members.Where(static member => !member.IsLearner)
             .Select(static member => member.Id)
             .ToList();
+        var agreements = node.Agreements;
         var others = voters.Where(voter => voter != status.Self);
         return new OwnStoreFacts
         {
             IsFenced = node.IsHalted,
             IsDamaged = node.Damage is not null,
-            IsSuspected = status.Suspension is { HasOtherData: true } || node.Applied.IsSuspected(status.Self),
+            IsSuspected =
+                node.IsOutvoted || status.Suspension is { HasOtherData: true } || node.Applied.IsSuspected(status.Self),
             IsVoter = voters.Contains(status.Self),
             HasAskerAgreed = agreements.With(asker) == Agreement.Agrees,
             OtherVoters = [.. others.Select(voter => (agreements.With(voter), _askers.Contains(voter)))],

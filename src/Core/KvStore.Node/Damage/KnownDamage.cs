@@ -29,6 +29,16 @@ public sealed class KnownDamage
     /// <inheritdoc cref="RepairRules.IsDamaged"/>
     public bool IsConfirmed => Present is { } finding && RepairRules.IsDamaged(finding.FailedReadings);
 
+    /// <summary>
+    /// The last damage that this run of the member has found in its log, or null. It stays after the damaged records
+    /// are gone, because the disk is still the same.
+    /// </summary>
+    public string? InLog
+    {
+        get => Volatile.Read(ref field);
+        internal set => Volatile.Write(ref field, value);
+    }
+
     /// <summary>True once a pass of the scrub has ended.</summary>
     public bool WasScrubbed => _wasScrubbed;
 

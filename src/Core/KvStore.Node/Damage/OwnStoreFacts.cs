@@ -8,7 +8,7 @@ public sealed record OwnStoreFacts
     /// <summary>True also if a read has failed, and the scrub has not got round since.</summary>
     public required bool IsDamaged { get; init; }
 
-    /// <summary>True if an alarm or the leader says that this member's data differs.</summary>
+    /// <summary>True if an alarm, the leader or a majority's digest says that this member's data differs.</summary>
     public required bool IsSuspected { get; init; }
 
     public required bool IsVoter { get; init; }

@@ -1,3 +1,4 @@
+using System.Linq;
 using KvStore.Platform;
 using KvStore.Primitives;
 
@@ -18,12 +19,20 @@ namespace KvStore.Node;
 /// </remarks>
 /// <param name="target">Receives the store.</param>
 /// <param name="damage">What the target knows of its store.</param>
+/// <param name="agreements">The member's comparisons with the voters, which go on during a round.</param>
 /// <param name="record">The recent repairs.</param>
 /// <param name="history">Returns the ID of this member's history, or 0 if it knows none.</param>
-public sealed class RepairDriver(IRepairTarget target, KnownDamage damage, RepairRecord record, Func<ulong> history)
+public sealed class RepairDriver(
+    IRepairTarget target,
+    KnownDamage damage,
+    PeerAgreements agreements,
+    RepairRecord record,
+    Func<ulong> history
+)
 {
     private readonly Queue<MemberId> _donors = new();
     private readonly List<string> _problems = [];
+    private IReadOnlyList<DonorFacts> _surveyed = [];
     private Stage _stage;
     private StoreFetch? _fetch;
     private bool _isDonorAsked;
@@ -61,6 +70,7 @@ public sealed class RepairDriver(IRepairTarget target, KnownDamage damage, Repai
         Check.That(_stage == Stage.Surveying, "the peers are surveyed once for each round");
         Check.That(_donors.Count == 0 && _problems.Count == 0, "a round begins with nothing of the last one");
         _stage = Stage.Asking;
+        _surveyed = peers;
         if (peers.Count == 0)
             _problems.Add(
                 IsStoreless
@@ -114,6 +124,8 @@ public sealed class RepairDriver(IRepairTarget target, KnownDamage damage, Repai
     private RepairStep Follow(StoreFetch fetch, Instant now)
     {
         fetch.GiveUpIfStalled(now);
+        if (RefusalSinceSurvey(fetch.Donor) is { } refusal)
+            fetch.Fail(refusal);
         switch (fetch.Stage)
         {
             // A leader's snapshot may have overtaken the call. The donor's consent is needed all the same.
@@ -129,6 +141,15 @@ public sealed class RepairDriver(IRepairTarget target, KnownDamage damage, Repai
             default:
                 return RepairStep.Wait.Briefly;
         }
+    }
+
+    /// <summary>A round may take minutes, and a difference counts whenever it is seen (DAMAGE-5).</summary>
+    private string? RefusalSinceSurvey(MemberId donor)
+    {
+        if (agreements.With(donor) != Agreement.Differs)
+            return null;
+        var differing = _surveyed.First(peer => peer.Id == donor) with { Agreement = Agreement.Differs };
+        return RepairRules.RefusalToAsk(differing, [.. _surveyed.Where(peer => peer.Id != donor), differing]);
     }
 
     /// <summary>Counts the repair first, so that an installation that keeps failing counts, too.</summary>

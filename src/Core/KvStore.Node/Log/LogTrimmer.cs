@@ -10,7 +10,13 @@ namespace KvStore.Node;
 /// <see cref="DiskSpace.SpareBytes"/>. A damaged log goes as a whole, once the store has flushed its entries
 /// (DAMAGE-7). Owned by the Log lane.
 /// </summary>
-internal sealed class LogTrimmer(NodeOptions options, WriteAheadLog log, IFileSystem files, ITraceSink trace)
+internal sealed class LogTrimmer(
+    NodeOptions options,
+    WriteAheadLog log,
+    IFileSystem files,
+    KnownDamage damage,
+    ITraceSink trace
+)
 {
     /// <summary>The last entry of the segments that are to go because of damage. Null if none is known.</summary>
     private LogIndex? _damagedUpTo;
@@ -61,9 +67,12 @@ internal sealed class LogTrimmer(NodeOptions options, WriteAheadLog log, IFileSy
     /// </summary>
     public void OnUnreadable(StorageException failed)
     {
+        if (failed.MayBeDamage)
+            log.OnDamaged();
         if (failed.MayBeDamage && _damagedUpTo is null)
         {
             trace.Emit(new TraceEvent(TraceKind.WalDamaged, Detail: failed.Message));
+            damage.InLog = failed.Message;
             _damagedUpTo = log.LastIndex;
             // Without room for two segments, the damaged one stays until it is full.
             if (files.SpaceOf(options.WalDirectory).FreeBytes >= 2 * options.Wal.SegmentBytes)

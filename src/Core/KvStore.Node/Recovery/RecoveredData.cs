@@ -84,6 +84,9 @@ public sealed class RecoveredData : IDisposable
     /// <summary>True if the log goes on after <see cref="LostEnd"/>, but cannot be read there.</summary>
     public bool EndsAtDamage => _restored.EndsAtDamage;
 
+    /// <summary>Says why the store was read without the log, which may have had later writes. Otherwise null.</summary>
+    public string? LostLog { get; internal set; }
+
     public IOrderedStore Store => _restored.Store.Store;
 
     /// <summary>

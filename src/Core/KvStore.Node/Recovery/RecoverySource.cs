@@ -61,6 +61,56 @@ public sealed class RecoverySource(IFileSystem files, NodeOptions options)
         }
     }
 
+    /// <summary>
+    /// As <see cref="Open"/>, but reads the store alone if the log is missing or unusable. Only for an export: without
+    /// the log, nothing shows which writes are lost, nor the cluster's ID and term.
+    /// </summary>
+    public RecoveredData OpenEvenWithoutLog()
+    {
+        MemberData.RefuseUnfinishedRestore(files, options);
+        try
+        {
+            return WriteAheadLog.Exists(files, options.WalDirectory)
+                ? Open()
+                : throw new StorageException(
+                    StorageFailure.NotFound,
+                    $"there is no member's log in {options.WalDirectory}; give the directory that has the folder member, and any --wal-dir"
+                );
+        }
+        catch (StorageException failed) when (failed is { MayBeDamage: true, IsStoreDamage: false })
+        {
+            if (WithEmptyLog() is not { } storeAlone)
+                throw;
+            var data = storeAlone.Open();
+            data.LostLog = failed.Message;
+            return data;
+        }
+    }
+
+    /// <summary>Shows a log that begins after the store's last entry. Null if no store has an entry.</summary>
+    private RecoverySource? WithEmptyLog()
+    {
+        var overlay = new UnwrittenFiles(files);
+        var path = StoppedMember.TryFind(overlay, new UnwrittenStores(OpenForReading), options);
+        using var store = path is null ? null : TryOpenIncomplete(path);
+        if (LastEntryIn(store) == LogIndex.Zero)
+            return null;
+        foreach (var name in overlay.List(options.WalDirectory))
+            overlay.Delete($"{options.WalDirectory}/{name}");
+        var anyOwner = options.Wal with { Identity = new WalIdentity(default, default) };
+        using var log = WriteAheadLog.Open(overlay, options.WalDirectory, anyOwner, NoTrace.Instance, out _);
+        var (index, term) = MetaRecords.ReadConsistent(store!);
+        log.MarkSnapshot(index, term);
+        log.Sync();
+        return new RecoverySource(overlay, options with { KeepsMembers = true })
+        {
+            OpenForReading = OpenForReading,
+            OpenIncomplete = OpenIncomplete,
+            Observe = static () => null,
+            OnStep = OnStep,
+        };
+    }
+
     private StorageException? FindDamage(string path)
     {
         try

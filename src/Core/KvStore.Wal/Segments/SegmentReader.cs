@@ -75,7 +75,7 @@ internal sealed class SegmentReader
         {
             try
             {
-                if (IsRecordAt(offset))
+                if (MayFollowDamageAt(offset) && IsRecordAt(offset))
                     break;
                 offset += RecordFrame.Alignment;
             }
@@ -103,6 +103,21 @@ internal sealed class SegmentReader
 
     /// <summary>The segment's bytes at an offset. Valid until the next call of this reader.</summary>
     public ReadOnlySpan<byte> Bytes(long offset, int count) => _window.At(offset, count);
+
+    // Rules out most places without a checksum. A value of small numbers looks like many frames of long records, and
+    // each of those checksums would read a large part of the segment.
+    private bool MayFollowDamageAt(long offset)
+    {
+        if (FileLength - offset <= RecordFrame.HeaderBytes)
+            return false;
+        var start = _window.At(offset, RecordFrame.HeaderBytes + 1);
+        var durableBefore = RecordFrame.Read(start).DurableBefore;
+        // The synced end never moves back, and only the three records that begin a segment precede its first sync.
+        var firstMarkOffset = RecordFrame.SizeOf(RecordBuffer.HeadPayloadBytes) + RecordBuffer.HardStateSize;
+        return (RecordType)start[^1] is >= RecordType.Head and <= RecordType.Seal
+            && durableBefore >= DurableBefore
+            && (durableBefore > 0 || offset <= firstMarkOffset);
+    }
 
     private bool TryReadAt(long offset, out RecordFrame frame)
     {

@@ -1,6 +1,7 @@
 using KvStore.Grpc.Server;
 using KvStore.Node;
 using KvStore.Primitives;
+using KvStore.StateMachine;
 using Microsoft.Extensions.Logging;
 
 namespace KvStore.Api;
@@ -9,13 +10,7 @@ namespace KvStore.Api;
 /// Compares this member's digest of what it applied with each voter's, all the time (ADR 0078). It reads no data, needs
 /// no leader, and only reports and records: the CORRUPT alarm is left to <see cref="CorruptionCheck"/>.
 /// </summary>
-public sealed class DigestCheck(
-    IKvNode node,
-    MemberComparison comparison,
-    PeerAgreements agreements,
-    TimeProvider time,
-    ILogger logger
-)
+public sealed class DigestCheck(IKvNode node, MemberComparison comparison, TimeProvider time, ILogger logger)
 {
     /// <summary>
     /// The time between comparisons. It is short enough for a scrape and the alert to follow within a minute.
@@ -34,7 +29,7 @@ public sealed class DigestCheck(
     /// <summary>The voters whose difference this process has logged.</summary>
     private readonly HashSet<MemberId> _logged = [];
 
-    public PeerAgreements Agreements => agreements;
+    private bool _wasOutvoted;
 
     public async Task RunAsync(CancellationToken stopping)
     {
@@ -61,7 +56,7 @@ public sealed class DigestCheck(
         text.Family(MetricTable.PeerDataDiffers);
         foreach (var voter in ComparableVoters().OrderBy(static voter => voter.Value))
         {
-            if (agreements.Verdicts.TryGetValue(voter, out var verdict))
+            if (node.Agreements.Verdicts.TryGetValue(voter, out var verdict))
                 text.Sample($"Remote=\"{voter}\"", verdict.Differs ? 1 : 0);
         }
     }
@@ -71,21 +66,19 @@ public sealed class DigestCheck(
     {
         var asked = ComparableVoters()
             .ToDictionary(static voter => voter, voter => comparison.DigestOfAsync(voter, stopping));
-        var verdicts = new Dictionary<MemberId, DigestVerdict>();
+        var digests = new Dictionary<MemberId, IReadOnlyList<DigestPoint>>();
         foreach (var (voter, answer) in asked)
-        {
-            var theirs = await answer.ConfigureAwait(false);
-            if (DigestVerdict.Of(node.Applied.Digest, theirs) is { } verdict)
-                verdicts[voter] = verdict;
-        }
-
-        // Differences come first, because a new one ends the agreements that were recorded before it.
-        foreach (var (voter, verdict) in verdicts.OrderByDescending(static compared => compared.Value.Differs))
+            digests[voter] = await answer.ConfigureAwait(false);
+        var verdicts = node.Agreements.Compare(node.Status, node.Applied.Digest, voter =>
+            digests.GetValueOrDefault(voter, [])
+        );
+        foreach (var (voter, verdict) in verdicts)
         {
             _compared.Add(voter);
-            agreements.Record(voter, verdict, node.Status.RemovedMembers);
-            LogChange(voter, differs: agreements.With(voter) == Agreement.Differs, verdict.Index);
+            LogChange(voter, differs: node.Agreements.With(voter) == Agreement.Differs, verdict.Index);
         }
+
+        LogIfOutvoted();
     }
 
     /// <summary>False also while the member has no digest, because it may not know all voters yet.</summary>
@@ -100,6 +93,17 @@ public sealed class DigestCheck(
         node
             .Status.Members.Where(member => !member.IsLearner && comparison.HasDigest(member.Id))
             .Select(static member => member.Id);
+
+    private void LogIfOutvoted()
+    {
+        var isOutvoted = node.IsOutvoted;
+        if (isOutvoted && !_wasOutvoted)
+            logger.Fail(
+                "this member's data differs from the majority's; "
+                    + "it hands over the leadership, and gives no snapshot, backup or change for the archive"
+            );
+        _wasOutvoted = isOutvoted;
+    }
 
     private void LogChange(MemberId voter, bool differs, LogIndex at)
     {

@@ -80,6 +80,7 @@ internal sealed class MaintenanceService(
                 }
                 : null,
             StoreDamage = node.Damage ?? "",
+            LogDamage = node.LogDamage ?? "",
             RecentRepairs = (uint)options.RecentRepairs(),
             KeysBeyondMemory = quota.Keys.IsFull && !status.IsLearner,
             Alarms =

@@ -124,6 +124,8 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
             // The copy may have been made long after the call was authorized, and the client chooses its speed.
             if (node.Auth is { IsEnabled: true } table && owner?.In(table)?.User is not { IsRoot: true })
                 throw EtcdErrors.PermissionDenied.ToException();
+            if (node.IsOutvoted)
+                throw KvStoreErrors.Outvoted.ToException();
             left = Math.Max(left - piece.Length, 0);
             // The message uses the piece's memory, so it must be written before the next piece is made.
             var response = new SnapshotResponse

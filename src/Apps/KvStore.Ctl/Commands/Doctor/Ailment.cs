@@ -31,6 +31,7 @@ internal sealed record Ailment(string Name)
     public static readonly Ailment PeersDisconnected = new(nameof(PeersDisconnected));
     public static readonly Ailment StoreDamaged = new(nameof(StoreDamaged));
     public static readonly Ailment DiskDamagesStores = new(nameof(DiskDamagesStores));
+    public static readonly Ailment LogDamaged = new(nameof(LogDamaged));
     public static readonly Ailment DiskLow = new(nameof(DiskLow));
     public static readonly Ailment SpaceLow = new(nameof(SpaceLow));
     public static readonly Ailment KeyMemoryLow = new(nameof(KeyMemoryLow));
@@ -82,6 +83,7 @@ internal sealed record Ailment(string Name)
         PeersDisconnected,
         StoreDamaged,
         DiskDamagesStores,
+        LogDamaged,
         DiskLow,
         SpaceLow,
         KeyMemoryLow,

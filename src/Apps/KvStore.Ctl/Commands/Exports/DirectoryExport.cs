@@ -11,7 +11,7 @@ namespace KvStore.Ctl;
 
 /// <summary>
 /// Answers `export --data-dir` from a stopped member's store and log, as `member recover` reads them. It changes no
-/// file, and leaves out what damage has made unreadable.
+/// file, and leaves out what damage has made unreadable. If the log is lost, it reads the store alone.
 /// </summary>
 internal sealed class DirectoryExport(Invocation call, ExportWriter writer)
 {
@@ -79,10 +79,6 @@ internal sealed class DirectoryExport(Invocation call, ExportWriter writer)
                 $"{_given.DataDirectory} has the data of etcd; export its database with --snapshot {_given.StoreDirectory}/db"
             );
         var own = TakeoverFiles.InUse(_files, _given);
-        if (!MemberData.HasLog(_files, own))
-            throw Outcome.Refusal(
-                $"there is no member's log in {own.WalDirectory}; give the directory that has the folder member, and any --wal-dir"
-            );
         var source = new RecoverySource(_files, own with { KeepsMembers = true })
         {
             OpenForReading = RocksOrderedStore.OpenForReading,
@@ -90,7 +86,7 @@ internal sealed class DirectoryExport(Invocation call, ExportWriter writer)
             Observe = static () => null,
             OnStep = call.Stopping.ThrowIfCancellationRequested,
         };
-        return source.Open();
+        return source.OpenEvenWithoutLog();
     }
 
     private Revision Write(RecoveredData data, RangeRequest request)
@@ -105,6 +101,8 @@ internal sealed class DirectoryExport(Invocation call, ExportWriter writer)
             Warn($"the store is damaged: {damage}");
         if (data.LostEnd is { } cut)
             Warn(cut);
+        if (data.LostLog is { } cause)
+            Warn($"reading the store without the log: {cause}");
 
         var leases = keys.LeaseSeconds();
         keys.Read(
@@ -140,6 +138,8 @@ internal sealed class DirectoryExport(Invocation call, ExportWriter writer)
             gaps.Add("the writes after the damage in the log");
         if (data.LostEnd is not null)
             gaps.Add("any writes in the unreadable end of the log");
+        if (data.LostLog is not null)
+            gaps.Add($"any writes after entry {data.Last.Index}, which only the log had");
         return gaps.Count == 0 ? null : string.Join(", and ", gaps);
     }
 

@@ -93,6 +93,10 @@ internal static class MemberRecoverCommand
                 call.Errors.Write(
                     "warning: the leader found that this member's data differs from the voters', so it may be wrong; prefer another member or a backup\n"
                 );
+            if (new PeerAgreements(new AgreementFile(files, own)).IsOutvotedAmong(data.Members))
+                call.Errors.Write(
+                    "warning: this member's data was seen to differ from the majority's, so it may be wrong; prefer another member or a backup\n"
+                );
             if (identity?.Fence is { } fence)
                 call.Errors.Write(GoText.Of(Describe(fence)));
             var lostKeys = RecoveryLosses.Report(call, data, isForced: call.Value(ForceFlag));
@@ -222,7 +226,7 @@ internal static class MemberRecoverCommand
             throw Outcome.Refusal(
                 message.Replace(
                     Remedies.Rejoin,
-                    "recover another member, or restore a backup",
+                    $"recover another member, or restore a backup; {Remedies.SaveStoreAlone}",
                     StringComparison.Ordinal
                 )
             );

@@ -18,6 +18,7 @@ internal sealed class SnapshotSender(
     MemberId self,
     StoreCatalog catalog,
     KnownDamage damage,
+    Func<bool> isOutvoted,
     PeerSender sender,
     Outbox<ConsensusMessage> consensus,
     ITraceSink trace,
@@ -78,6 +79,13 @@ internal sealed class SnapshotSender(
         for (var i = _active.Count - 1; i >= 0; i--)
         {
             var outgoing = _active[i];
+            if (outgoing.Outcome is null && isOutvoted())
+            {
+                Discard(outgoing);
+                Report(outgoing.To, outgoing.Snapshot.Index, CatchUpProblem.LeaderSuspected, now);
+                continue;
+            }
+
             try
             {
                 outgoing.Advance(now);
@@ -140,6 +148,8 @@ internal sealed class SnapshotSender(
     {
         if (damage.Cause is not null)
             return CatchUpProblem.LeaderDamaged;
+        if (isOutvoted())
+            return CatchUpProblem.LeaderSuspected;
         try
         {
             // A leader suspected of corruption sends no snapshot (C15): the receiver would get the same fault, and the
@@ -160,9 +170,10 @@ internal sealed class SnapshotSender(
         // The transfer needs its own copy of the store, because the store changes and may be replaced in the meantime.
         if (catalog.TryCopy(store, out var failed) is not { } copy)
         {
-            var isDamaged = failed!.Failure == StorageFailure.Corrupt;
-            var problem = isDamaged ? CatchUpProblem.LeaderDamaged : CatchUpProblem.LeaderDiskFull;
-            Report(request.To, LogIndex.Zero, problem, now, failed.Message);
+            // A copy reads files that the open store no longer does, so only the scrub can find the cause.
+            if (failed!.MayBeDamage)
+                damage.AskForPass();
+            Report(request.To, LogIndex.Zero, ProblemOfRead(failed), now, failed.Message);
             return;
         }
 

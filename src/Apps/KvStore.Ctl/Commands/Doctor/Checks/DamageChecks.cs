@@ -1,6 +1,6 @@
 namespace KvStore.Ctl;
 
-/// <summary>Reports damaged stores, and the disks that keep damaging them.</summary>
+/// <summary>Reports damaged stores and logs, and the disks that keep damaging them.</summary>
 internal static class DamageChecks
 {
     /// <summary>A member makes no further repair after this many in a week.</summary>
@@ -24,6 +24,17 @@ internal static class DamageChecks
                 name,
                 damage.Detail is { } detail ? $"its store is damaged ({detail})." : "its store is damaged.",
                 AdviceFor(cluster, reading) + " Check its disk."
+            );
+        }
+
+        if (reading.Conditions.LogDamage is { Length: > 0 } inLog)
+        {
+            yield return new(
+                Ailment.LogDamaged,
+                Severity.Notice,
+                name,
+                $"it has found damage in its log since its start ({TopText.Printable(inLog)}).",
+                "It removes the damaged records by itself. Check its disk, with `dmesg` and the state of its volumes."
             );
         }
 
