@@ -17,6 +17,20 @@ public sealed class StoredRevisionsTests
         StoredRevisions.ReadCompaction(_script.Disk).Should().Be((new Revision(9), new Revision(4)));
     }
 
+    [Fact]
+    public void Current_IsThatOfTheOpenedStore_AlsoAfterCompactionsAndABump()
+    {
+        for (var step = 0; step < 200; step++)
+        {
+            StoredRevisions.ReadCurrent(_script.Disk).Should().Be(_script.Store.Writer.Current);
+            _script.Step();
+        }
+
+        StoredRevisions.PutCompaction(_batch, StoredRevisions.RevisionMax, Revision.Zero);
+        _script.Disk.Write(_batch);
+        StoredRevisions.ReadCurrent(_script.Disk).Should().Be(StoredRevisions.RevisionMax);
+    }
+
     /// <summary>
     /// A restore with --bump-revision leaves an empty record in etcd. etcd's hash covers the bucket's name and that
     /// record's key.

@@ -20,8 +20,8 @@
 
     - name: Copy the backup
       ansible.builtin.copy:
-        src: "{{ kvstore_plan.backup }}"
-        dest: /var/lib/kvstore-ansible/backup.db
+        src: "{{ kvstore_plan.file }}"
+        dest: /var/lib/kvstore-ansible/cluster.restore
         mode: "0600"
         decrypt: false
       diff: false
@@ -58,4 +58,9 @@
     - name: Wait until all serve
       kvstore.cluster.cluster:
         step: wait_for_all
+      run_once: true
+
+    - name: Delete the file of the restore
+      kvstore.cluster.cluster:
+        step: delete_restore_file
       run_once: true

@@ -35,8 +35,8 @@ class StandIn(Site):
 
     def kvctl(self, *arguments, endpoints=()):
         self.calls.append(arguments)
-        if arguments[:2] == ("snapshot", "bump"):
-            return "200\n"
+        if arguments[:2] == ("cluster", "restore"):
+            Path(arguments[-1]).write_text(" ".join(map(str, arguments[3:-2])))
         if arguments[0] == "takeover":
             return "m1: etcd 3.5.30, database 1 MB\nfirst: m2\ntogether: m1 m3\nstop order: m3 with SIGTERM; when it has ended, m1 with SIGKILL\n"
         if arguments[0] == "cluster":
@@ -104,12 +104,13 @@ class PlanTests(unittest.TestCase):
     def test_restore_keeps_read_replicas_unless_no_voter_is_left(self):
         def roles(*hosts):
             plan = self.plan(backups.plan_restore, *hosts, down=[1, 2, 3], kvstore_backup="a.db")
-            return plan["initial_cluster"], plan["read_replicas"]
+            flags = Path(plan["file"]).read_text().split(" ")
+            return flags[1], flags[3]
 
         kept = ("m1=https://h1:2380", "m2=https://h2:2380")
         self.assertEqual(roles(host(1), host(2, is_read_replica=True)), kept)
         key = self.plan(backups.plan_restore, host(1), kvstore_backup="a.db")["key"]
-        self.assertEqual(roles(host(1), host(2, restore={"key": key, "bump": 1, "replica_names": ["m2"]}, unfinished=["restore"])), kept)
+        self.assertEqual(roles(host(1), host(2, restore={"key": key, "replica_names": ["m2"]}, unfinished=["restore"])), kept)
         self.record(1, 2, replicas=[2])
         self.assertEqual(roles(host(1), host(2)), kept)
         self.assertEqual(roles(host(2)), ("m2=https://h2:2380", ""))
@@ -117,7 +118,7 @@ class PlanTests(unittest.TestCase):
     def test_restore_keeps_a_read_replica_on_a_new_machine(self):
         self.record(1, 2, replicas=[2])
         site = StandIn(self.folder, [host(1), bare(2)], kvstore_backup="a.db")
-        self.assertEqual(backups.plan_restore(site)["read_replicas"], "m2=https://h2:2380")
+        self.assertIn("--read-replicas m2=https://h2:2380 ", Path(backups.plan_restore(site)["file"]).read_text())
         self.assertIn("--read-replica", site.calls[-1])
 
     def test_read_replica_that_is_down_does_not_block_a_rolling_change(self):
@@ -223,16 +224,28 @@ class PlanTests(unittest.TestCase):
 
     def test_restore_passes_on_the_revision_that_clients_saw(self):
         site = StandIn(self.folder, [host(1)], kvstore_backup="a.db", kvstore_above=1798761600000000)
-        backups.plan_restore(site)
-        self.assertIn(("snapshot", "bump", site.path("kvstore_backup"), "--above", "1798761600000000"), site.calls)
+        self.assertIn("--above 1798761600000000", Path(backups.plan_restore(site)["file"]).read_text())
+
+    def test_restore_keeps_its_file_only_while_the_same_restore_is_unfinished(self):
+        def is_kept(*hosts):
+            for earlier in Path(self.folder).rglob("*.restore"):
+                earlier.write_text("earlier")
+            file = Path(self.plan(backups.plan_restore, *hosts, kvstore_backup="a.db")["file"])
+            self.assertEqual(list(Path(self.folder).rglob("*.restore")), [file])
+            return file.read_text() == "earlier"
+
+        key = self.plan(backups.plan_restore, host(1), host(2), kvstore_backup="a.db")["key"]
+        begun = host(2, restore={"key": key}, unfinished=["restore"])
+        self.assertTrue(is_kept(host(1), begun))
+        self.assertFalse(is_kept(host(1), host(2)))
+        self.assertFalse(is_kept(host(1), host(2, restore={"key": "other"}, unfinished=["restore"])))
+        self.assertFalse(is_kept(host(1), begun, host(3)))
 
     def test_restore_is_repeated_only_where_nothing_can_be_lost(self):
         def restore(*hosts, **variables):
             return self.plan(backups.plan_restore, *hosts, kvstore_backup="a.db", **variables)
 
         key = restore(host(1))["key"]
-        self.assertEqual(restore(host(1), host(2, restore={"key": key, "bump": 100}, unfinished=["restore"]))["bump"], 100)
-        self.assertEqual(restore(host(1), host(2, restore={"key": "other", "bump": 100}, unfinished=["restore"]))["bump"], 200)
         self.assertFalse(restore(host(1), host(2, restored=[key]))["is_due"])
         self.assertTrue(restore(host(1, restored=[key]), kvstore_again="now")["is_due"])
         self.assertTrue(restore(host(1, restored=[key], has_data=False))["is_due"])

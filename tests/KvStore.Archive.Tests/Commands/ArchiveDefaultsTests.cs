@@ -165,6 +165,33 @@ public sealed class ArchiveDefaultsTests : IAsyncDisposable
         explicitly.Errors.Should().ContainAll($"unrelated to it: {lostHistory}", "writes to another archive");
     }
 
+    [Theory]
+    [InlineData("--bump-revision=0")]
+    [InlineData("--bump-revision=1000", "--mark-compacted", "--replace")]
+    public async Task ClusterRestoredFromItsBackup_NeedsNoHistory_EvenAfterAnEmptyStart(params string[] flags)
+    {
+        var backup = _ctl.Folder.Combine("backup.db");
+        var (lost, _) = await StartWithAKeyAsync("precious");
+        await _ctl.SucceedAsync("snapshot", "save", backup, "--endpoints", lost.Endpoint);
+        await lost.TerminateAsync();
+        var (empty, _) = await StartWithAKeyAsync("empty");
+        await empty.TerminateAsync();
+        var member = _ctl.NewMember("restored", "--archive-url", _ctl.Url);
+        await _ctl.SucceedAsync(["snapshot", "restore", backup, .. ArchivingMember.RestoreFlags(member), .. flags]);
+        var (restored, client) = await _ctl.StartAsync(member);
+        var revision = await client.Kv.PutAsync("key", "wanted");
+        await Until.ArchivedAsync(client);
+        await client.Kv.DeleteAsync("key");
+        _ctl.Variables["KVCTL_ARCHIVE_URL"] = _ctl.Url;
+        _ctl.Variables["KVCTL_ENDPOINTS"] = restored.Endpoint;
+
+        var verified = await _ctl.CtlAsync("archive", "verify");
+        verified.ExitCode.Should().Be(0, verified.Errors);
+        verified.Errors.Should().NotContain("unrelated");
+        await _ctl.SucceedAsync("archive", "revert", "--prefix=key", $"--rev={revision.Revision}");
+        (await _ctl.SucceedAsync("get", "key")).Should().Be("key\nwanted\n");
+    }
+
     [Fact]
     public async Task MovedArchive_StopsWhatMakesData_AndVerify_UntilItsUrlIsGivenOrNoClusterAnswers()
     {

@@ -17,7 +17,7 @@ public sealed partial class ArchiveManualTests : IDisposable
         .Matches(File.ReadAllText(Path.Combine(Checkout.Root, "docs/operate/archive.md")))
         .ToDictionary(
             static match => match.Groups[1].Value,
-            static match => match.Groups[2].Value.Replace("/etc/kvstore/kvstore", "$MEMBER", StringComparison.Ordinal)
+            static match => match.Groups[2].Value
         );
 
     public void Dispose() => _folder.Dispose();
@@ -28,8 +28,6 @@ public sealed partial class ArchiveManualTests : IDisposable
         var flags = ServerProcess.OneMember(Checkout.Server, _folder.Combine("data"));
         foreach (var pair in flags.Arguments.Chunk(2))
             _variables["ETCD_" + pair[0][2..].ToUpperInvariant().Replace('-', '_')] = pair[1];
-        var ports = FreePorts.Take(2);
-        _variables["INITIAL_CLUSTER"] = $"{WriteSettings("m1", ports[0])},{WriteSettings("m2", ports[1])}";
         _variables["PATH"] = string.Join(
             ':',
             Path.GetDirectoryName(Checkout.Ctl),
@@ -76,38 +74,10 @@ public sealed partial class ArchiveManualTests : IDisposable
             .Output.Should()
             .MatchRegex("\"revision\":[0-9]{13,14},");
 
-        _variables["MEMBER"] = "m1";
-        var same = HistoryLine(await RunAsync("restore-first"));
-        _variables["MEMBER"] = "m2";
-        // The manual has operators copy the flags that the first restore printed into the variable SAME on the other
-        // machines. This simulates an operator who forgets that, in a shell without `set -u`.
-        using (var forgetful = Start($"set +u\n{_blocks["restore-others"]}"))
-        {
-            await forgetful.WaitForExitAsync(TimeSpan.FromMinutes(2));
-            forgetful.ExitCode.Should().NotBe(0, "it would restore the latest state, with the mistake");
-        }
-
-        _variables["SAME"] = same;
-        HistoryLine(await RunAsync("restore-others")).Should().Be(same);
-        Directory.Exists(_folder.Combine("m2.etcd/member")).Should().BeTrue();
+        await Kvctl.Plain.SucceedAsync("cluster", "create", "m1=127.0.0.1:26000", "--dir", _folder.Combine("made"));
+        File.Copy(_folder.Combine("made/cluster.json"), _folder.Combine("cluster/cluster.json"));
+        (await RunAsync("restore-archive")).Should().Match("changed: cluster.restore restores *(revision 2, *, on m1; *");
         _blocks.Should().BeEmpty("every block is run");
-    }
-
-    private static string HistoryLine(string output) =>
-        output.Split('\n').Single(static line => line.StartsWith("--history ", StringComparison.Ordinal));
-
-    /// <summary>
-    /// Writes the file that stands in for a machine's kvstore.env, and returns the member's entry in
-    /// <c>--initial-cluster</c>.
-    /// </summary>
-    private string WriteSettings(string name, int peerPort)
-    {
-        var url = $"http://127.0.0.1:{peerPort}";
-        File.WriteAllText(
-            _folder.Combine(name + ".env"),
-            $"ETCD_NAME={name}\nETCD_DATA_DIR={_folder.Combine(name + ".etcd")}\nETCD_INITIAL_ADVERTISE_PEER_URLS={url}\n"
-        );
-        return $"{name}={url}";
     }
 
     /// <summary>Runs the block for systemd in the test's folder. The tests on machines run it with systemd.</summary>

@@ -25,6 +25,12 @@ public sealed class CommandEndTests(SavedMember member) : IClassFixture<SavedMem
             return !strcmp(getenv("FAULT"), fault) && readlink(link, path, sizeof path - 1) > 0
                 && strstr(path, getenv("FAULT_IN")) && (fcntl(file, F_GETFL) & O_ACCMODE) != O_RDONLY;
         }
+        static int is_in(int file, const char *folder) {
+            char link[40], path[4096] = "";
+            snprintf(link, sizeof link, "/proc/self/fd/%d", file);
+            return !strcmp(getenv("FAULT"), "rename-folder") && readlink(link, path, sizeof path - 1) > 0
+                && !strncmp(path, folder, strlen(folder)) && path[strlen(folder)] == '/';
+        }
         int close(int file) {
             int fails = has(file, "close"), result = syscall(SYS_close, file);
             if (fails) errno = EIO;
@@ -33,6 +39,7 @@ public sealed class CommandEndTests(SavedMember member) : IClassFixture<SavedMem
         int rename(const char *from, const char *to) {
             for (int file = 3; file < 1024; file++)
                 if (has(file, "rename")) { errno = ETXTBSY; return -1; }
+                else if (is_in(file, from)) { errno = EACCES; return -1; }
             return renameat(AT_FDCWD, from, AT_FDCWD, to);
         }
         ssize_t write(int file, const void *bytes, size_t length) {
@@ -61,6 +68,7 @@ public sealed class CommandEndTests(SavedMember member) : IClassFixture<SavedMem
     [InlineData("archive restore {archive} --to-snapshot {out}", "/part")]
     [InlineData("snapshot restore {snapshot} --data-dir {out}", "/member/wal")]
     [InlineData("snapshot restore {snapshot} --data-dir {out} --replace", "/stores")]
+    [InlineData("cluster restore {snapshot} --initial-cluster a=http://127.0.0.1:26000 -o {out}", "/share/")]
     [InlineData("cluster create a=127.0.0.1:26000 --dir {out}", "/share/")]
     public async Task Close_ThatFails_FailsTheCommand_AndLeavesNothing(string command, string failing)
     {
@@ -90,6 +98,18 @@ public sealed class CommandEndTests(SavedMember member) : IClassFixture<SavedMem
 
         result.ExitCode.Should().Be(0, result.Errors);
         Names().Should().Equal("out");
+    }
+
+    [Theory]
+    [InlineData("snapshot restore {snapshot} --data-dir {out}")]
+    [InlineData("snapshot restore {snapshot} --data-dir {out} --replace")]
+    [InlineData("archive restore {archive} --data-dir {out}")]
+    public async Task Drive_ThatCannotRenameAFolderWithAnOpenFile_GetsTheRestore(string command)
+    {
+        var result = await RunWithFaultAsync(command, "rename-folder", "/share/");
+
+        result.ExitCode.Should().Be(0, result.Errors);
+        Directory.GetFiles(Output + "/member/wal", "*.wal").Should().NotBeEmpty();
     }
 
     [Theory]

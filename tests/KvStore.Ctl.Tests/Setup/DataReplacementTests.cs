@@ -61,6 +61,45 @@ public sealed class DataReplacementTests : IDisposable
         (await _machine.RunAsync("snapshot", "bump", Snapshot, "--above=1002")).Should().Be("1000001000\n");
     }
 
+    /// <summary>The member is killed, so its last writes are only in its log.</summary>
+    [Fact]
+    public async Task Replace_ThatWouldLowerTheRevision_IsRefusedUnlessAllowed()
+    {
+        await StartAsync();
+        await _machine.RunAsync([.. CtlWords.At(_member!.Endpoint), "put", "k", "newest"]);
+        var plain = Restore(bump: 0)[..^2];
+        const string Fall = "the revision would fall from 4 to";
+        (await _machine.AttemptAsync([.. plain, "--dry-run"])).Errors.Should().Contain($"{Fall} 2");
+        await _member.KillAsync();
+
+        (await _machine.RefusedAsync(plain)).Should().ContainAll($"{Fall} 2", "--allow-lower-revision");
+        (await _machine.RefusedAsync([.. plain, "--bump-revision=0"])).Should().Contain($"{Fall} 2");
+        (await _machine.RefusedAsync(Restore(bump: 1))).Should().Contain($"{Fall} 3");
+        await _machine.RunAsync([.. Restore(bump: 2), "--dry-run"]);
+        await _machine.RunAsync(Restore(await BumpAsync()));
+        (await _machine.RefusedAsync(plain)).Should().Contain("the revision would fall");
+
+        await _machine.RunAsync([.. plain, "--allow-lower-revision"]);
+        await _machine.RunAsync(plain);
+        (await RestartAndGetAsync()).Should().Be("k\nold\n");
+    }
+
+    [Theory]
+    [InlineData("echo damage > snap/db-1/CURRENT")]
+    [InlineData("rm -r snap")]
+    [InlineData("for file in wal/*.wal; do yes damage | head -c 9000 > $file; done")]
+    public async Task Replace_OfDamagedData_NeedsARaisedRevision(string damage)
+    {
+        await StartAsync();
+        await _member!.KillAsync();
+        await _machine.ShellAsync($"cd disk/data/member; {damage}");
+
+        (await _machine.RefusedAsync(Restore(bump: 0)[..^2])).Should().Contain("is unreadable, so it may fall");
+        await _machine.RunAsync(Restore(bump: 1000));
+
+        (await RestartAndGetAsync()).Should().Be("k\nold\n");
+    }
+
     [Fact]
     public async Task Replace_AsRoot_GivesTheDataToTheOwnerOfItsDirectory()
     {
@@ -194,6 +233,9 @@ public sealed class DataReplacementTests : IDisposable
         restore = [.. restore, .. lines[0].Split(' ')];
         (await _machine.AttemptAsync(restore)).Errors.Should().Contain("a running member uses");
         await _member!.TerminateAsync();
+        string[] earlier = ["archive", "restore", url, .. Restore(bump: 1)[3..^2], "--rev=1"];
+        (await _machine.RefusedAsync([.. earlier, "--bump-revision=1"])).Should().Contain("would fall from 3 to 2");
+        await _machine.RunAsync([.. earlier, "--bump-revision=0", "--dry-run"]);
         (await _machine.RunAsync(restore)).Should().StartWith($"{lines[0]}\nchanged: ");
         (await RestartAndGetAsync()).Should().Be("k\nnew\n");
         (await _machine.RunAsync(restore)).Should().StartWith($"{lines[0]}\nunchanged: ");
@@ -210,6 +252,9 @@ public sealed class DataReplacementTests : IDisposable
         _member = ServerProcess.OneMember(Checkout.Server, Data, ["--wal-dir=" + log, .. flags]);
         _member.Start();
         await _member.UntilReadyAsync();
+        // The first base must be older than the first put.
+        if (flags.Contains("--archive-url"))
+            await Until.TrueAsync(() => _member.Process.Errors.Contains("wrote a base", StringComparison.Ordinal));
         foreach (
             var words in new string[][] { ["put", "k", "old"], ["snapshot", "save", Snapshot], ["put", "k", "new"] }
         )

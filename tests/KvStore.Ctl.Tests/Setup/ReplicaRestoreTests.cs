@@ -41,11 +41,22 @@ public sealed class ReplicaRestoreTests : IDisposable
         await voter.TerminateAsync();
         await _machine.RunAsync(Restore("a", voters, replicas));
         await _machine.RunAsync(Restore("b", voters, replicas));
-        await _machine.StartAsync("a");
+        voter = await _machine.StartAsync("a");
         await _machine.RunAsync([.. _machine.At("a"), "put", "l", "alone"]);
-        await _machine.StartAsync("b");
+        replica = await _machine.StartAsync("b");
         (await _machine.RunAsync([.. _machine.At("b"), "get", "k", "m"])).Should().Be("k\nsaved\nl\nalone\n");
         (await _machine.RunAsync([.. _machine.At("b"), "member", "list"])).Should().Contain(", true, read replica\n");
+
+        var file = _machine.PathOf("cluster.restore");
+        (await _machine.InFolderAsync("cluster", "restore", _machine.PathOf("backup.db"), "-o", file))
+            .Should()
+            .Contain("on a, b (read replica);");
+        await replica.TerminateAsync();
+        await voter.TerminateAsync();
+        await _machine.RunAsync("member", "restore", file, "--config-dir", _machine.ConfigOf("a"));
+        await _machine.StartAsync("a");
+        await _machine.RunAsync([.. _machine.At("a"), "put", "l", "alone again"]);
+        (await _machine.RunAsync([.. _machine.At("a"), "member", "list"])).Should().Contain(", true, read replica\n");
     }
 
     public void Dispose() => _machine.Dispose();

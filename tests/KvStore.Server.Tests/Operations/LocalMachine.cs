@@ -125,7 +125,8 @@ internal sealed partial class LocalMachine : IDisposable
             );
         return Folder()
             .Replace(text, _ => _folder.Path)
-            .Replace("member configure", "member configure --config-dir .", StringComparison.Ordinal);
+            .Replace("member configure", "member configure --config-dir .", StringComparison.Ordinal)
+            .Replace("member restore", "member restore --config-dir .", StringComparison.Ordinal);
     }
 
     [GeneratedRegex(@"(?<=:)(2379|2380|2381)\b")]

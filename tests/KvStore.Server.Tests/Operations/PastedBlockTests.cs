@@ -51,11 +51,12 @@ public sealed partial class PastedBlockTests
     [InlineData("backup")]
     [InlineData("stop")]
     [InlineData("restore")]
+    [InlineData("restore-etcd")]
     [InlineData("back")]
     public Task BlockForKubeadm_WhenACommandFails_StopsAndFails(string name) =>
         FailEachCommandAsync(
             BlocksOf("docs/operate/kubeadm.md")[name].Single(),
-            "flag() { :; }; grep() { :; }; ls() { false; }; K=. DATA=data BUMP=1 CLUSTER=c"
+            "flag() { :; }; grep() { :; }; ls() { false; }; K=. DATA=data BUMP=1 CLUSTER=c TOOL=etcdutl"
         );
 
     [Theory]

@@ -10,8 +10,8 @@ namespace KvStore.Server.Tests;
 public sealed class PastedGuideTests : IDisposable
 {
     private const string Variables = """
-        NEW=member4 ADDRESS=10.0.0.4 OLD=member3 NAME=n TARGET=3.6.0 ROOT_PASSWORD=p BACKUP_PASSWORD=p PACKAGE=new.deb BACKUP=/dev/null BUMP=1
-        SUM=s INITIAL_CLUSTER=i KVCTL_ENDPOINTS=e
+        NEW=member4 ADDRESS=10.0.0.4 OLD=member3 NAME=n TARGET=3.6.0 ROOT_PASSWORD=p BACKUP_PASSWORD=p PACKAGE=new.deb BACKUP=/dev/null
+        KVCTL_ENDPOINTS=e
         """;
 
     /// <summary>

@@ -11,7 +11,7 @@ namespace KvStore.Server.Tests;
 public sealed class RestoreTests : IDisposable
 {
     private static readonly string _guide =
-        $"cp $BACKUP backup.db\n{OperationsGuide.Block("restore-bump")}{OperationsGuide.Block("restore")}";
+        $"rm -f cluster.restore\n{OperationsGuide.Block("restore-file")}{OperationsGuide.Block("restore")}";
 
     private static readonly string _kubernetes = MembersScriptTests.OnePod + "restore $BACKUP";
 
@@ -51,27 +51,36 @@ public sealed class RestoreTests : IDisposable
     {
         await _machine.StartAsync();
         await _machine.ShellAsync("kvctl snapshot save backup.db");
-        var line = await _machine.RunBlockAsync("restore-bump", "BACKUP=backup.db");
+        await _machine.RunBlockAsync("restore-file", "BACKUP=backup.db");
 
-        var planned = await _machine.RunBlockAsync("restore-check", line);
+        var planned = await _machine.RunBlockAsync("restore-check");
 
         var ids = planned[planned.IndexOf("as member ", StringComparison.Ordinal)..].TrimEnd();
         await _machine.WhileStoppedAsync(async () =>
-            (await _machine.RunBlockAsync("restore", line)).Should().Contain(ids)
+            (await _machine.RunBlockAsync("restore")).Should().Contain(ids)
         );
     }
 
+    /// <summary>Operators have copied these commands from the guide of 0.2.2174 into their scripts.</summary>
     [Fact]
-    public async Task Check_OfAnotherValidBackup_Fails()
+    public async Task SnapshotRestore_WithTheVariablesOfTheFolder_ReplacesTheData()
     {
         await _machine.StartAsync();
-        await _machine.ShellAsync("kvctl snapshot save old.db; kvctl put k v; kvctl snapshot save new.db");
-        var line = await _machine.RunBlockAsync("restore-bump", "BACKUP=new.db");
+        await _machine.ShellAsync("kvctl put k saved; kvctl snapshot save backup.db; kvctl put k later");
 
-        var other = await _machine.PasteAsync($"cp old.db backup.db\n{line}{OperationsGuide.Block("restore-check")}");
-        (other.ExitCode, other.Output).Should().Be((1, "backup.db: FAILED\n"));
-        var same = await _machine.PasteAsync($"cp new.db backup.db\n{line}{OperationsGuide.Block("restore-check")}");
-        same.ExitCode.Should().Be(0, same.ToString());
+        await _machine.WhileStoppedAsync(() =>
+            _machine.ShellAsync(
+                """
+                BUMP=$(kvctl snapshot bump backup.db)
+                kvctl snapshot restore backup.db --replace --env-file kvstore.env \
+                  --initial-cluster "${INITIAL_CLUSTER:?}" --read-replicas "${READ_REPLICAS-}" \
+                  --bump-revision "${BUMP:?}" --mark-compacted --initial-cluster-token "restored-$BUMP"
+                kvctl member configure --config-dir . ETCD_INITIAL_CLUSTER_STATE=existing
+                """
+            )
+        );
+
+        (await _machine.ShellAsync("kvctl get k")).Should().Be("k\nsaved\n");
     }
 
     public void Dispose() => _machine.Dispose();

@@ -14,7 +14,7 @@ STEPS = {step.__name__: step for step in (
     membership.plan_create, membership.plan_add, membership.plan_remove, membership.plan_replace,
     membership.add, membership.remove, membership.wait_for_member, membership.wait_for_all,
     rolling.plan_configure, rolling.plan_upgrade, rolling.plan_renew, rolling.check_spare, rolling.verify,
-    backups.backup, backups.plan_restore,
+    backups.backup, backups.plan_restore, backups.delete_restore_file,
     takeover.plan_takeover)}
 
 

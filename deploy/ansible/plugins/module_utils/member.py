@@ -28,7 +28,7 @@ HOME = Path("/var/lib/kvstore")
 
 # The playbooks copy these two here.
 NEW_PACKAGE = STATE / "new.deb"
-BACKUP = STATE / "backup.db"
+RESTORE_FILE = STATE / "cluster.restore"
 
 RESTORES = STATE / "restores.json"
 UNFINISHED = {
@@ -58,7 +58,7 @@ class Machine:
     has_settings: bool = True
     certificate: str = ""
     unfinished: list[str] = field(default_factory=list)
-    restore: dict[str, Any] = field(default_factory=dict)  # The key, bump and replicas of an unfinished restore.
+    restore: dict[str, Any] = field(default_factory=dict)  # The key and the replicas of an unfinished restore.
     restored: list[str] = field(default_factory=list)  # The keys of the finished ones.
     runs_etcd: bool = False
 

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from . import environment, member, package
-from .member import BACKUP, CERTIFICATES, KVCTL, NEW_PACKAGE, RESTORES, SETTINGS, STATE, UNFINISHED
+from .member import CERTIFICATES, KVCTL, NEW_PACKAGE, RESTORE_FILE, RESTORES, SETTINGS, STATE, UNFINISHED
 from .system import Failure, read_text, rename, reports_change, run, write
 
 
@@ -168,42 +168,36 @@ def _restart(request: Request) -> None:
     member.wait_until_ready(request.timeout)
 
 
-def check_restore(request: Request) -> bool:
+def check_restore(_: Request) -> bool:
     try:
-        _restore(request, "--dry-run")
+        _restore("--dry-run")
         disk = next(path for path in (member.data_directory(), *member.data_directory().parents) if path.exists())
-        if (missing := BACKUP.stat().st_size - shutil.disk_usage(disk).free) > 0:
+        if (missing := RESTORE_FILE.stat().st_size - shutil.disk_usage(disk).free) > 0:
             raise Failure(f"the disk of {disk} has no room for the restored data beside the old; free {missing // 10**6 + 1} MB")
     except Failure:
-        BACKUP.unlink(missing_ok=True)
+        RESTORE_FILE.unlink(missing_ok=True)
         raise
     return False
 
 
 def begin_restore(request: Request) -> bool:
-    """Notes the bump and the roles before any member has them, so that a second run gives the other members the same."""
-    write(UNFINISHED["restore"], json.dumps({name: request.plan[name] for name in ("key", "bump", "replica_names")}))
+    """Notes the key and the roles before any member has them, so that a second run gives the other members the same."""
+    write(UNFINISHED["restore"], json.dumps({name: request.plan[name] for name in ("key", "replica_names")}))
     member.service().stop()
     return True
 
 
-def restore(request: Request) -> bool:
-    return _restore(request)
+def restore(_: Request) -> bool:
+    return _restore()
 
 
-def _restore(request: Request, *flags: str) -> bool:
-    plan = request.plan
-    # An older kvctl does not know the flag.
-    if plan["read_replicas"]:
-        flags += ("--read-replicas", plan["read_replicas"])
-    return reports_change(run(
-        KVCTL, "snapshot", "restore", BACKUP, "--replace", "--env-file", SETTINGS, "--initial-cluster", plan["initial_cluster"],
-        "--initial-cluster-token", f"restored-{plan['bump']}", "--bump-revision", str(plan["bump"]), "--mark-compacted", *flags))
+def _restore(*flags: str) -> bool:
+    return reports_change(run(KVCTL, "member", "restore", RESTORE_FILE, *flags))
 
 
 def end_restore(request: Request) -> bool:
     """Only call this when every member has the restored data. Starts the member."""
     write(RESTORES, json.dumps(sorted({*request.plan["restored"], request.plan["key"]})))
-    BACKUP.unlink(missing_ok=True)
+    RESTORE_FILE.unlink(missing_ok=True)
     UNFINISHED["restore"].unlink(missing_ok=True)
     return start(request)

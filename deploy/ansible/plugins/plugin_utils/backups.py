@@ -18,7 +18,7 @@ from .site import Host, Site
 
 def backup(site: Site) -> dict[str, Any]:
     """Names its files as deploy/backup/backup.sh does. Only a verified file gets such a name."""
-    folder, keep = site.path("kvstore_backup_dir", "backups"), site.number("kvstore_backup_keep", 168)
+    folder, keep = _backup_folder(site), site.number("kvstore_backup_keep", 168)
     cluster = Cluster(site)
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     earlier = sorted(folder.glob("kvstore-*.db"))
@@ -77,9 +77,10 @@ def plan_restore(site: Site) -> dict[str, Any]:
     hosts = list(site.hosts.values())
     site.check_machines(hosts, unfinished="restore")
     file = site.path("kvstore_backup")
-    bump = int(site.kvctl("snapshot", "bump", file, "--above", site.text("kvstore_above", "0")))
+    if not file.is_file():
+        raise Failure(f"there is no file {file}; correct kvstore_backup")
     key = f"{_hash_of(file)} {site.text('kvstore_again', '')}".strip()
-    plan = site.new_plan(key=key, backup=str(file), install=[], prepare=[], is_due=False)
+    plan = site.new_plan(key=key, install=[], prepare=[], is_due=False)
     if any(host.has_data and key in host.found.restored for host in hosts):
         advice = "To restore it again, and lose what was written since, add -e kvstore_again=WORD with a word that you have not used yet."
         for host in hosts:
@@ -87,22 +88,45 @@ def plan_restore(site: Site) -> dict[str, Any]:
                 raise Failure(f"this backup was restored before, and {host.name} has lost that data. {advice}")
         return {**plan, "note": f"This backup was restored before, so the data stays. {advice}"}
 
-    # Some members may have the data with the bump of an interrupted run already.
-    bump = max((host.found.restore["bump"] for host in hosts if host.found.restore.get("key") == key), default=bump)
     bare = [host for host in hosts if not host.has_data and host.found.restore.get("key") != key]
     installation = site.installation(bare)
     if len({host.found.version for host in hosts if host not in bare}) > 1:
         raise Failure("the machines have different releases, which could restore different data; install the same package on all")
     _check_outsiders(site)
     replicas = _read_replicas(site, key)
+    restore_file = _restore_file(site, file, key, replicas)
     _fit_folder(site, [host.name for host in bare], replicas)
     return {
-        **plan, **installation, "is_due": True, "bump": bump, "prepare": [host.name for host in bare],
+        **plan, **installation, "is_due": True, "file": str(restore_file), "prepare": [host.name for host in bare],
         # The key counts only when every member has the data.
         "restored": [earlier for earlier in plan["restored"] if earlier != key],
-        "initial_cluster": _listed([host for host in hosts if host.name not in replicas]),
-        "read_replicas": _listed([host for host in hosts if host.name in replicas]), "replica_names": replicas,
+        "replica_names": replicas,
         **({"note": f"These members stay read replicas: {', '.join(replicas)}."} if replicas else {})}
+
+
+def _restore_file(site: Site, backup_file: Path, key: str, replicas: list[str]) -> Path:
+    """Makes the file for `kvctl member restore`. That of an interrupted run stays, because some members may have its data already."""
+    hosts = list(site.hosts.values())
+    members = (
+        "--initial-cluster", _listed([host for host in hosts if host.name not in replicas]),
+        "--read-replicas", _listed([host for host in hosts if host.name in replicas]))
+    choices = (*members, "--above", site.text("kvstore_above", "0"))
+    file = _backup_folder(site) / f"kvstore-{hashlib.sha256(repr((key, choices)).encode()).hexdigest()[:16]}.restore"
+    if not (file.exists() and any(host.found.restore.get("key") == key for host in hosts)):
+        delete_restore_file(site)
+        file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+        site.kvctl("cluster", "restore", backup_file, *choices, "--output", file)
+    return file
+
+
+def delete_restore_file(site: Site) -> dict[str, Any]:
+    for file in _backup_folder(site).glob(f"kvstore-{'[0-9a-f]' * 16}.restore"):
+        file.unlink()
+    return {}
+
+
+def _backup_folder(site: Site) -> Path:
+    return site.path("kvstore_backup_dir", "backups")
 
 
 def _listed(hosts: list[Host]) -> str:

@@ -49,6 +49,7 @@ internal static class MemberCommands
                 Completes = [Names.Members],
                 Run = RemoveAsync,
             },
+            MemberRestoreCommand.Definition,
             MemberTrustCommand.Definition,
             new CtlCommand("update", "Updates a member in the cluster", "<memberID or name> [options]")
             {

@@ -1,4 +1,5 @@
 using System.Globalization;
+using KvStore.Archive;
 using KvStore.EtcdFormat;
 using KvStore.Node;
 using KvStore.Platform;
@@ -23,7 +24,7 @@ internal static class SnapshotRestoreCommand
             "--skip-hash-check",
             "Ignore snapshot integrity hash value (required if copied from data directory)"
         );
-    private static Flag<long> AboveFlag =>
+    public static Flag<long> AboveFlag =>
         Flag.Unsigned(
             "--above",
             "0",
@@ -64,6 +65,23 @@ internal static class SnapshotRestoreCommand
             Run = BumpAsync,
         };
 
+    /// <summary>The revision for a restore of a snapshot, by the clock and --above.</summary>
+    public static Revision RaisedRevision(Invocation call, Revision ofSnapshot)
+    {
+        var now = call.Environment.Time.GetUtcNow();
+        var above = Above(call);
+        if (RestoreClock.IsBehind(ofSnapshot, now) && above < ofSnapshot)
+            throw CtlException.Failure(
+                "the snapshot's revision is ahead of the clock; correct the clock, or give the highest revision that clients saw with --above"
+            );
+        return RestoreClock.RevisionAbove(above > ofSnapshot ? above : ofSnapshot, now);
+    }
+
+    public static Revision Above(Invocation call) =>
+        call.Value(AboveFlag) is >= 0 and <= long.MaxValue / 4 and var above
+            ? new Revision(above)
+            : throw CtlException.BadArguments("--above is too large");
+
     private static async Task RunAsync(Invocation call)
     {
         call.RequireArguments(1, "snapshot restore requires exactly one argument");
@@ -77,7 +95,7 @@ internal static class SnapshotRestoreCommand
             await Outcome.ReportAsync(call, () => ReadAsync(call, (source, checking) =>
                 {
                     checking.GetAwaiter().GetResult();
-                    return Replace(new DataReplacement(call, target.Directories), plan, source, bump);
+                    return Replace(ReplacementOf(call, target), plan, source, bump);
                 }));
         else
             await CreateAsync(call, target, plan, bump);
@@ -97,15 +115,7 @@ internal static class SnapshotRestoreCommand
                 source.CheckSum();
             return SnapshotRestore.Verify(source, bump: 0).Value;
         });
-        var now = call.Environment.Time.GetUtcNow();
-        var above = call.Value(AboveFlag);
-        if (RestoreClock.IsBehind(new Revision(revision), now) && above < revision)
-            throw CtlException.Failure(
-                "the snapshot's revision is ahead of the clock; correct the clock, or give the highest revision that clients saw with --above"
-            );
-        if (above > long.MaxValue / 4)
-            throw CtlException.BadArguments("--above is too large");
-        var raised = RestoreClock.RevisionAbove(new Revision(Math.Max(revision, above)), now);
+        var raised = RaisedRevision(call, new Revision(revision));
         call.Output.Write((raised.Value - revision).ToString(CultureInfo.InvariantCulture) + "\n");
         return Task.CompletedTask;
     }
@@ -125,9 +135,18 @@ internal static class SnapshotRestoreCommand
     private static Revision Fill(IOrderedStore store, SnapshotSource source, long bump, Task checking)
     {
         var revision = SnapshotRestore.Fill(store, source, bump);
+        ArchiveRestore.MarkAsRestored(store, parent: 0, new Revision(revision.Value - bump));
         checking.GetAwaiter().GetResult();
         return revision;
     }
+
+    private static DataReplacement ReplacementOf(Invocation call, RestoreTarget target) =>
+        new(call, target.Directories)
+        {
+            Guard = target.Guard(static revision =>
+                $"give all members --mark-compacted and the --bump-revision that \"kvctl snapshot bump --above {revision} FILE\" prints"
+            ),
+        };
 
     private static Outcome Replace(DataReplacement replacement, BootstrapPlan plan, SnapshotSource source, long bump)
     {
@@ -140,7 +159,7 @@ internal static class SnapshotRestoreCommand
             plan,
             name,
             () => Data(SnapshotRestore.Verify(source, bump)),
-            store => Data(SnapshotRestore.Fill(store, source, bump))
+            store => Data(Fill(store, source, bump, checking: Task.CompletedTask))
         );
     }
 

@@ -39,6 +39,15 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
     /// </summary>
     public bool IsRecovery { get; init; }
 
+    /// <summary>True for `member restore`, which has other remedies than the flag --replace.</summary>
+    public bool IsFromRestoreFile { get; init; }
+
+    /// <summary>Null if the revision may fall.</summary>
+    public RevisionGuard? Guard { get; init; }
+
+    /// <summary>Runs when the new data is complete, and nothing refuses it any more.</summary>
+    public Action? BeforeExchange { get; init; }
+
     /// <summary>Carries the changes that wait for the archive over to the new data.</summary>
     public QueueHandover WaitingChanges { get; } = new(new OsFileSystem(), live) { TryLink = TryLink };
 
@@ -55,13 +64,16 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
             ? "recover another member, or restore a backup"
             : $"move {live.MemberDirectory} away, and run this again";
 
-    private string Act => IsRecovery ? "member recover" : "--replace";
+    private string Act =>
+        IsRecovery ? "member recover"
+        : IsFromRestoreFile ? "member restore"
+        : "--replace";
 
     /// <summary>The advice for the user if the old and the new member directory cannot be swapped atomically.</summary>
     private string InPlaceAdvice =>
-        IsRecovery
-            ? "keep a copy of the member's directories, and start it once with --force-new-cluster"
-            : "move the old data away, and restore without --replace";
+        IsRecovery ? "keep a copy of the member's directories, and start it once with --force-new-cluster"
+        : IsFromRestoreFile ? "move the old data away, and keep the log in a plain directory outside the data directory"
+        : "move the old data away, and restore without --replace";
 
     /// <summary>Replaces the data, unless the last restore was the same.</summary>
     /// <param name="plan">The new cluster.</param>
@@ -244,6 +256,7 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
         {
             restore = Stage(plan, last, fill);
             call.Stopping.ThrowIfCancellationRequested();
+            BeforeExchange?.Invoke();
             if (_hasOwnLog && Path.Exists(live.WalDirectory))
                 Move(live.WalDirectory, $"{live.WalDirectory}.{restore.Kept}");
             if (Path.Exists(live.MemberDirectory))
@@ -484,19 +497,22 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
     }
 
     /// <summary>
-    /// Requires a revision above that of the last restore, which clients may have seen. Restoring the same source again
-    /// is exempt, and so is data without a `Source` (no bump, or `member recover`).
+    /// Requires a revision that is not below the member's. A raised revision must also be above that of the last
+    /// restore, which clients may have seen with other data.
     /// </summary>
-    private static RestoredData RequireHigherRevision(RestoreRecord? last, RestoredData data)
+    private RestoredData RequireHigherRevision(RestoreRecord? last, RestoredData data)
     {
-        if (data.Source is null || last is null)
+        if (Guard is null)
             return data;
-        var isSameSource = last.Source.StartsWith(data.Source + " ", StringComparison.Ordinal);
-        if (data.Revision > last.Revision || isSameSource)
-            return data;
-        throw Outcome.Refusal(
-            $"the new revision {data.Revision} is not above {last.Revision}, that of the last restore; choose a higher bump (kvctl snapshot bump --above {last.Revision})"
-        );
+        if (data.Source is not null && last is not null)
+        {
+            var isSameSource = last.Source.StartsWith(data.Source + " ", StringComparison.Ordinal);
+            if (data.Revision <= last.Revision && !isSameSource)
+                throw Guard.NotAbove(data.Revision, last.Revision);
+        }
+
+        Guard.Check(data.Revision, isRaised: data.Source is not null);
+        return data;
     }
 
     /// <summary>

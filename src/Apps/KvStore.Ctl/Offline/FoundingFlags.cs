@@ -25,7 +25,7 @@ internal static class FoundingFlags
             "Initial cluster token for the etcd cluster during restore bootstrap"
         );
     public static Flag<string> Name => Flag.Text("--name", "default", "Human-readable name for this member");
-    private static Flag<string> ReadReplicas =>
+    public static Flag<string> ReadReplicas =>
         Flag.Text(
             "--read-replicas",
             "",
@@ -90,8 +90,28 @@ internal static class FoundingFlags
         return plan with { TermMin = RestoreClock.TermAt(time.GetUtcNow()) };
     }
 
+    /// <summary>Reads and checks the lists of --initial-cluster and --read-replicas, for all members at once.</summary>
+    public static List<RestoredMember> MembersOf(string voters, string readReplicas)
+    {
+        var cluster = MembersIn(voters, self: null);
+        var replicas = ReplicasIn(readReplicas, self: null);
+        AddReplicas(cluster, replicas);
+        if (cluster.Count == 0 || cluster.ContainsKey(""))
+            throw CtlException.BadArguments("--initial-cluster needs the members, each as NAME=URL");
+        CheckReplicaUrls(cluster, replicas);
+        CheckDistinct(cluster);
+        return
+        [
+            .. cluster.Select(entry => new RestoredMember(
+                GoText.ToUnicode(entry.Key),
+                entry.Value.ConvertAll(GoText.ToUnicode),
+                IsReadReplica: replicas.ContainsKey(entry.Key)
+            )),
+        ];
+    }
+
     /// <summary>Reads a list of NAME=URL, in which a name may have several URLs.</summary>
-    private static SortedDictionary<string, List<string>> MembersIn(string list, string self)
+    private static SortedDictionary<string, List<string>> MembersIn(string list, string? self)
     {
         var members = new SortedDictionary<string, List<string>>(StringComparer.Ordinal);
         foreach (var entry in Flag.Split(list))
@@ -112,7 +132,7 @@ internal static class FoundingFlags
     }
 
     /// <summary>Reads --read-replicas. Its errors name the flag, unlike etcd's errors for --initial-cluster.</summary>
-    private static SortedDictionary<string, List<string>> ReplicasIn(string list, string self)
+    private static SortedDictionary<string, List<string>> ReplicasIn(string list, string? self)
     {
         if (Flag.Split(list).FirstOrDefault(static entry => entry.Split('=', 2) is not [[_, ..], _]) is { } unnamed)
             throw CtlException.Failure($"--read-replicas: {GoText.Quote(unnamed)} is not NAME=URL");

@@ -4,7 +4,6 @@ using KvStore.Platform;
 using KvStore.Platform.Linux;
 using KvStore.Primitives;
 using KvStore.RocksDb;
-using KvStore.Wal;
 
 namespace KvStore.Ctl;
 
@@ -133,8 +132,9 @@ internal sealed class NewDataDirectory
 
     private void Commit()
     {
-        // The lock moves with the log. It keeps a member from starting while the rename may still be undone.
-        using var held = WriteAheadLog.Hold(_files, _leftovers.UnfinishedLog);
+        // This lock keeps a member from starting while the rename may still be undone. It is the store's and not the
+        // log's, because drives of Windows and SMB shares do not rename a folder that has an open file.
+        using var held = _files.LockContents(_leftovers.StoreLock);
         try
         {
             SnapshotRestore.Commit(_files, _member);

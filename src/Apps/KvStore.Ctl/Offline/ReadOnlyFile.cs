@@ -9,6 +9,7 @@ namespace KvStore.Ctl;
 internal sealed class ReadOnlyFile : IFile
 {
     private readonly SafeFileHandle _handle;
+    private readonly long _start;
     private long _bytesRead;
 
     /// <exception cref="IOException">
@@ -28,6 +29,9 @@ internal sealed class ReadOnlyFile : IFile
         }
     }
 
+    private ReadOnlyFile(SafeFileHandle handle, long start, long length) =>
+        (_handle, _start, Length) = (handle, start, length);
+
     public long Length { get; }
 
     /// <summary>Once this token is cancelled, the next read throws.</summary>
@@ -37,13 +41,17 @@ internal sealed class ReadOnlyFile : IFile
     public string Progress() =>
         $"{GoNumbers.Size((ulong)Volatile.Read(ref _bytesRead))} read, in passes over {GoNumbers.Size((ulong)Length)}";
 
+    /// <summary>A part of this file, as a file of its own. Disposing either closes both.</summary>
+    public ReadOnlyFile Slice(long start, long length) => new(_handle, _start + start, length) { Stopping = Stopping };
+
     public int ReadAt(long offset, Span<byte> destination)
     {
         Stopping.ThrowIfCancellationRequested();
+        destination = destination[..(int)Math.Clamp(Length - offset, 0, destination.Length)];
         var read = 0;
         while (
             read < destination.Length
-            && RandomAccess.Read(_handle, destination[read..], offset + read) is > 0 and var more
+            && RandomAccess.Read(_handle, destination[read..], _start + offset + read) is > 0 and var more
         )
             read += more;
         Interlocked.Add(ref _bytesRead, read);

@@ -37,6 +37,8 @@ internal sealed class RestoreLeftovers(NodeOptions member)
 
     public string UnfinishedLog => member.WalDirectory + MemberData.UnfinishedLog;
 
+    public string StoreLock => $"{member.DataDirectory}/{Store}LOCK";
+
     /// <summary>Whether the directories look like those of an unfinished restore.</summary>
     public bool Exist =>
         Path.Exists(UnfinishedLog)

@@ -1,5 +1,6 @@
 using KvStore.Node;
 using KvStore.Platform.Linux;
+using KvStore.Primitives;
 
 namespace KvStore.Ctl;
 
@@ -10,6 +11,11 @@ internal sealed class RestoreTarget
     private readonly ParseResult _flags;
     private readonly Dictionary<string, string?> _fromFile = new(StringComparer.Ordinal);
 
+    private static Flag<bool> AllowLowerFlag =>
+        Flag.Boolean(
+            "--allow-lower-revision",
+            "Let --replace lower the member's revision; all clients must then be restarted"
+        );
     private static Flag<string> DataDirFlag =>
         Flag.Text("--data-dir", "", "Path to the output data directory (NAME.etcd if none given)");
     private static Flag<string> EnvFileFlag =>
@@ -30,6 +36,8 @@ internal sealed class RestoreTarget
         Replaces = _flags.Value(ReplaceFlag);
         if (Outcome.IsDryRun(call) && !Replaces)
             throw CtlException.BadArguments("--dry-run needs --replace");
+        if (_flags.Value(AllowLowerFlag) && !Replaces)
+            throw CtlException.BadArguments("--allow-lower-revision needs --replace");
         if (!HasEnvironmentFile)
             return;
         // The file's --initial-cluster flags cannot be used: they describe the cluster at this member's first start, so
@@ -54,7 +62,7 @@ internal sealed class RestoreTarget
         Flag.Unsigned("--initial-memory-map-size", "10737418240", "Has no effect: KvStore uses RocksDB, not bbolt");
 
     public static IReadOnlyList<Flag> Flags =>
-        [DataDirFlag, Outcome.DryRun, EnvFileFlag, .. FoundingFlags.All, ReplaceFlag, WalDirFlag];
+        [AllowLowerFlag, DataDirFlag, Outcome.DryRun, EnvFileFlag, .. FoundingFlags.All, ReplaceFlag, WalDirFlag];
 
     public bool Replaces { get; }
 
@@ -86,6 +94,13 @@ internal sealed class RestoreTarget
         !_flags.IsGiven(flag) && _fromFile.GetValueOrDefault(flag.Name) is { } value
             ? GoText.Of(value)
             : _flags.Value(flag);
+
+    /// <summary>The guard for --replace, or null if the revision may fall.</summary>
+    /// <param name="raiseAbove">Tells the user how to get a revision above the given one.</param>
+    public RevisionGuard? Guard(Func<Revision, string> raiseAbove) =>
+        _flags.Value(AllowLowerFlag)
+            ? null
+            : new RevisionGuard(Directories, revision => $"{raiseAbove(revision)}, or add --allow-lower-revision");
 
     /// <summary>
     /// Call this if the member is restored as a voter. Warns if the data to be replaced is a replica's.

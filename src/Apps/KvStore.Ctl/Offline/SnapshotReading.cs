@@ -30,6 +30,8 @@ internal static class SnapshotReading
                 throw CtlException.Failure($"{act} {path}: no such file or directory");
             using var file = new ReadOnlyFile(name) { Stopping = call.Stopping };
             RefuseRemainsOfEtcd(file, name, path);
+            if (RestoreFile.IsOne(file))
+                throw CtlException.Failure($"{path} is not a snapshot, but a file for \"kvctl member restore\"");
             try
             {
                 return read(SnapshotSource.Open(file, name), file);

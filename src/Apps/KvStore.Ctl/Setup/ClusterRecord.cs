@@ -23,6 +23,12 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
     /// <summary>All members, with the read replicas, as a joining member needs them.</summary>
     public string InitialCluster => ListOf(Members);
 
+    /// <summary>The members that a restore makes read replicas. If all voters are lost, these take their place.</summary>
+    public List<RecordedMember> RestoredReplicas =>
+        Members.TrueForAll(static member => member.IsReadReplica)
+            ? []
+            : Members.FindAll(static member => member.IsReadReplica);
+
     /// <summary>
     /// True if the cluster is known to have started: a member joined it, or was learned from it. False means unknown.
     /// </summary>
@@ -75,7 +81,7 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
         if (record is null)
             return;
         folder.Set(FileName, record.ToText());
-        folder.Set(ShellFile.Name, ShellFile.TextOf(folder, record.Members));
+        folder.Set(ShellFile.Name, ShellFile.TextOf(folder, record));
     }
 
     public static void RefreshMemberFiles(ClusterFolder folder, FolderAuthority authority, ClusterRecord? record)

@@ -10,11 +10,11 @@ internal static class ShellFile
 
     private const string KeyFileSetting = "ETCD_ARCHIVE_KEY_FILE";
 
-    public static string TextOf(ClusterFolder folder, List<RecordedMember> members)
+    public static string TextOf(ClusterFolder folder, ClusterRecord record)
     {
-        // INITIAL_CLUSTER and READ_REPLICAS are for a restore. If all voters are lost, the replicas take their place.
-        var hasVoter = members.Exists(static member => !member.IsReadReplica);
-        var replicas = members.FindAll(member => member.IsReadReplica && hasVoter);
+        var members = record.Members;
+        // INITIAL_CLUSTER and READ_REPLICAS are for `snapshot restore`.
+        var replicas = record.RestoredReplicas;
         return $"""
             # Load this file in a shell to use kvctl with all rights. kvctl rewrites it, but keeps lines that you append.
             export KVCTL_ENDPOINTS={Quoted(string.Join(',', members.SelectMany(static member => member.ClientUrls)))}

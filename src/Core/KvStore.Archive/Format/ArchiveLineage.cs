@@ -8,13 +8,16 @@ namespace KvStore.Archive;
 /// The origin of a history (one cluster's archive folder), kept in the member's store in case the archive is down at
 /// first. The parent, if not zero, is the history from which this cluster was restored or forced (--force-new-cluster);
 /// <paramref name="Branch"/> is their last shared revision. <paramref name="History"/> is zero until a restored cluster
-/// has chosen its ID.
+/// has chosen its ID. A snapshot does not name its history, so a cluster that was restored from one has only a branch.
 /// </summary>
 public sealed record ArchiveLineage(ulong History, ulong Parent, Revision Branch)
 {
     private const int ParentField = 1;
     private const int BranchField = 2;
     private const int StoredBytes = 3 * sizeof(long);
+
+    /// <summary>True if an operator chose the data that this history began with, by a restore or a recovery.</summary>
+    public bool IsRestored => Branch > Revision.Zero;
 
     private static ReadOnlySpan<byte> StoreKey => "mlineage"u8;
 

@@ -78,6 +78,17 @@ public static class ArchiveRestore
     }
 
     /// <summary>
+    /// Records the origin of a store that was filled from a snapshot of revision <paramref name="branch"/>.
+    /// <paramref name="parent"/> is the snapshot's history, or zero if that is not known.
+    /// </summary>
+    public static void MarkAsRestored(IOrderedStore store, ulong parent, Revision branch)
+    {
+        var batch = new StoreBatch();
+        new ArchiveLineage(0, parent, branch).Put(batch);
+        store.Write(batch);
+    }
+
+    /// <summary>
     /// Adds the consistent index that an etcd snapshot file needs, for a store that is exported instead of served.
     /// </summary>
     public static void MarkAsSnapshot(IOrderedStore store, ArchivePosition restored)

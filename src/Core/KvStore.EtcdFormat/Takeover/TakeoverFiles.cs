@@ -201,7 +201,7 @@ public static class TakeoverFiles
     /// </summary>
     public static string MarkerOf(NodeOptions etcd) => etcd.DataDirectory + "/proxy";
 
-    internal static string DatabaseOf(NodeOptions etcd) => etcd.StoreDirectory + "/db";
+    public static string DatabaseOf(NodeOptions etcd) => etcd.StoreDirectory + "/db";
 
     /// <summary>
     /// True if KvStore has taken over, for a caller that knows only the directory of etcd's database.

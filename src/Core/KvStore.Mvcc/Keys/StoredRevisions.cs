@@ -76,6 +76,26 @@ public static class StoredRevisions
             MetaRecords.ReadRevision(store, MetaRecords.FinishedKey)
         );
 
+    /// <summary>The store's revision, without loading its index. A store scans only forwards, so this bisects.</summary>
+    public static Revision ReadCurrent(IOrderedStore store)
+    {
+        var reached = Math.Max(1, ReadCompaction(store).Scheduled.Value);
+        var beyond = RevisionMax.Value + 1;
+        Span<byte> from = stackalloc byte[StoreKeys.RevisionKeyBytes];
+        while (beyond - reached > 1)
+        {
+            var middle = reached + ((beyond - reached) / 2);
+            StoreKeys.WriteRevisionKey(from, new ItemRevision(new Revision(middle), 0));
+            using var scan = store.Scan(from, [StoreKeys.RevisionTable + 1]);
+            if (scan.MoveNext())
+                reached = middle;
+            else
+                beyond = middle;
+        }
+
+        return new Revision(reached);
+    }
+
     public static void PutCompaction(StoreBatch batch, Revision scheduled, Revision finished)
     {
         Check.That(finished <= scheduled, "the finished compaction is not above the scheduled one");

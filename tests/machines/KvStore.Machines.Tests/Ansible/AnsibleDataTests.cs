@@ -73,7 +73,7 @@ public sealed class AnsibleDataTests(Releases releases)
     private static async Task RefuseRestoreAsync(AnsibleRoom room)
     {
         await room.ShellAsync("cp good.db bad.db; printf damage | dd of=bad.db bs=1 seek=9000 conv=notrunc");
-        await room.RefuseAsync("restore", "sha256", "BACKUP=bad.db");
+        await room.RefuseAsync("restore", "bad.db is damaged", "BACKUP=bad.db");
         await room.SetHostsAsync(1);
         await room.RefuseAsync("restore", "member2 still runs", Good);
         await room.SetHostsAsync(1, 2, 3);
@@ -100,6 +100,7 @@ public sealed class AnsibleDataTests(Releases releases)
         (await room.RepeatAsync("restore", Good)).Should().Contain("was restored before");
         await room.ExpectMembersAsync(1, 2, 4);
         (await room.OnEachAsync("ls /var/lib/kvstore-ansible")).Should().AllBe("restores.json");
+        (await room.ShellAsync("ls backups")).Should().NotContain(".restore");
 
         await room.SetAsync("kvstore_again: second");
         await room.PlayAsync("restore", Good);

@@ -10,8 +10,8 @@ public sealed class DisasterTests(Releases releases)
         "systemctl kill --signal KILL kvstore; systemctl stop kvstore; rm -r /var/lib/kvstore/data";
 
     private const string RestoreWithoutRoot = """
-        cd /var/lib/kvstore
-        kvctl() { if [ $1 = snapshot ]; then runuser -u kvstore -- kvctl "$@"; else command kvctl "$@"; fi; }
+        install -o kvstore cluster.restore /var/lib/kvstore && cd /var/lib/kvstore
+        runuser -u kvstore -- kvctl member restore cluster.restore --data-dir data --name member4
         """;
 
     [Fact]
@@ -59,22 +59,22 @@ public sealed class DisasterTests(Releases releases)
     private static async Task GiveUpRestoreAsync(MachineRoom room)
     {
         await room.ShellAsync("head -c 5000 backups/*.db > damaged.db");
-        await room.FailBlockAsync("restore-bump", "BACKUP=damaged.db");
-        var line = await room.PrepareRestoreAsync("backups/*.db", 1, 2);
-        (await room.FailBlockAsync("restore", line, on: 2)).Should().Contain("a running member uses");
+        await room.FailBlockAsync("restore-file", "BACKUP=damaged.db");
+        await room.PrepareRestoreAsync("backups/*.db", 1, 2);
+        (await room.FailBlockAsync("restore", on: 2)).Should().Contain("a running member uses");
 
         // Kill a restore before it swaps the data directories, and then try a restore from a damaged file.
-        await room.KillBlockAsync("restore", line, on: 1, calls: MachineRoom.Exchange, count: 2);
-        await room.SendAsync("damaged.db", 1, "backup.db");
-        await room.FailBlockAsync("restore-check", line, on: 1);
-        await room.FailBlockAsync("restore", line, on: 1);
+        await room.KillBlockAsync("restore", on: 1, calls: MachineRoom.Exchange, count: 2);
+        await room.ShellAsync("truncate -s 5000 cluster.restore", on: 1);
+        await room.FailBlockAsync("restore-check", on: 1);
+        await room.FailBlockAsync("restore", on: 1);
         await room.RunBlockAsync("start", on: 1);
         await room.UntilHealthyAsync();
 
         // Kill a restore after it has swapped the data directories, repeat it, and then undo it as the manual says.
         await room.RunBlockAsync("stop", on: 2);
-        await room.KillBlockAsync("restore", line, on: 2, path: "/var/lib/kvstore/data/restoring");
-        await room.RunBlockAsync("restore", line, on: 2);
+        await room.KillBlockAsync("restore", on: 2, path: "/var/lib/kvstore/data/restoring");
+        await room.RunBlockAsync("restore", on: 2);
         await room.ShellAsync("cd /var/lib/kvstore/data; mv member ../unwanted; mv before-*/member .", on: 2);
         await room.RunBlockAsync("start", on: 2);
         await room.UntilHealthyAsync();
@@ -127,12 +127,13 @@ public sealed class DisasterTests(Releases releases)
         // running with its old data.
         const string Revision = "kvctl get k -w fields | sed -n 's/^\"Revision\" : //p'";
         var seen = (await room.ShellAsync($"kvctl put later again > /dev/null; {Revision}")).Trim();
-        var line = await room.PrepareRestoreAsync("backups/*.db", 1, 2, 4);
-        await room.ExchangeDataAsync(line, 1, 2);
+        await room.PrepareRestoreAsync("backups/*.db", 1, 2, 4);
+        await room.ExchangeDataAsync(1, 2);
         await room.UntilAsync("kvctl --endpoints https://10.0.0.1:2379 put meanwhile written");
         await room.FailAsync($"{MachineRoom.Impatient}; kvctl --endpoints https://10.0.0.4:2379 get later");
-        await room.ShellAsync("install -o kvstore backup.db /var/lib/kvstore", on: 4);
-        await room.ExchangeDataAsync(line + RestoreWithoutRoot, 4);
+        await room.RunBlockAsync("stop", on: 4);
+        await room.ShellAsync(RestoreWithoutRoot, on: 4);
+        await room.RunBlockAsync("start", on: 4);
         await room.UntilHealthyAsync();
         (await room.ShellAsync("kvctl --endpoints https://10.0.0.4:2379 get meanwhile"))
             .Should()

@@ -140,35 +140,36 @@ internal sealed class MachineRoom(Releases releases) : IAsyncDisposable
         await RunBlockAsync("clear-machine", on: number);
     }
 
-    /// <summary>
-    /// Prepares a restore as steps 1 and 2 of the operator's guide say: chooses the revision bump, and checks the
-    /// backup on each server. Returns the shell variables that the later steps need.
-    /// </summary>
-    public async Task<string> PrepareRestoreAsync(string backup, params int[] numbers)
+    /// <summary>Runs steps 1 and 2 of the guide's restore: makes its file, and checks it on each server.</summary>
+    public async Task PrepareRestoreAsync(string backup, params int[] numbers)
     {
-        var line = await RunBlockAsync("restore-bump", $"BACKUP=$(ls {backup})");
+        await RunBlockAsync("restore-file", $"rm -f cluster.restore; BACKUP=$(ls {backup})");
+        await SendRestoreFileAsync(numbers);
+    }
+
+    public async Task SendRestoreFileAsync(params int[] numbers)
+    {
         foreach (var number in numbers)
         {
-            await SendAsync(backup, number, "backup.db");
-            await RunBlockAsync("restore-check", line, number);
+            await SendAsync("cluster.restore", number, "cluster.restore");
+            await RunBlockAsync("restore-check", on: number);
         }
-
-        return line;
     }
 
     public async Task RestoreAsync(string backup, params int[] numbers)
     {
-        await ExchangeDataAsync(await PrepareRestoreAsync(backup, numbers), numbers);
+        await PrepareRestoreAsync(backup, numbers);
+        await ExchangeDataAsync(numbers);
         await UntilHealthyAsync();
     }
 
     /// <summary>
     /// Runs steps 3 to 5 of the guide's restore: stops the members, restores their data, and starts them.
     /// </summary>
-    public async Task ExchangeDataAsync(string line, params int[] numbers)
+    public async Task ExchangeDataAsync(params int[] numbers)
     {
         await Task.WhenAll(numbers.Select(number => RunBlockAsync("stop", on: number)));
-        await Task.WhenAll(numbers.Select(number => RunBlockAsync("restore", line, number)));
+        await Task.WhenAll(numbers.Select(number => RunBlockAsync("restore", on: number)));
         await Task.WhenAll(numbers.Select(number => RunBlockAsync("start", on: number)));
     }
 

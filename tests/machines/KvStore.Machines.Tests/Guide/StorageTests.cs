@@ -33,13 +33,13 @@ public sealed class StorageTests(Releases releases)
             systemctl stop kvstore
             """
         );
-        var line = await room.RunBlockAsync("restore-bump", "BACKUP=1.db");
+        var members = (await room.ShellAsync("echo $INITIAL_CLUSTER")).Trim();
         await Task.WhenAll(_members.Select(number => room.RunBlockAsync("stop", on: number)));
         foreach (var number in _members)
         {
             await room.SendAsync($"{number}.db", number, "backup.db");
             await room.ShellAsync(
-                $"{line}kvctl snapshot restore backup.db --replace --env-file /etc/kvstore/kvstore.env --initial-cluster $INITIAL_CLUSTER",
+                $"kvctl snapshot restore backup.db --replace --env-file /etc/kvstore/kvstore.env --initial-cluster {members}",
                 number
             );
             await room.RunBlockAsync("start", on: number);
@@ -77,7 +77,7 @@ public sealed class StorageTests(Releases releases)
     private static async Task FullDiskAsync(MachineRoom room)
     {
         await room.ShellAsync("kvctl --endpoints https://10.0.0.1:2379 snapshot save 1.db");
-        var line = await room.PrepareRestoreAsync("1.db", 2);
+        await room.PrepareRestoreAsync("1.db", 2);
         (await room.FailAsync("head -c 500M /dev/zero > /var/lib/kvstore/ballast", on: 2))
             .Should()
             .Contain("No space left on device");
@@ -92,7 +92,7 @@ public sealed class StorageTests(Releases releases)
         // A restore that runs out of disk space must leave the member's data unchanged.
         await room.RunBlockAsync("stop", on: 2);
         await room.FailAsync("head -c 500M /dev/zero >> /var/lib/kvstore/ballast", on: 2);
-        (await room.FailBlockAsync("restore", line, on: 2)).Should().Contain("No space left on device");
+        (await room.FailBlockAsync("restore", on: 2)).Should().Contain("No space left on device");
         await room.ShellAsync("rm /var/lib/kvstore/ballast", on: 2);
         await room.RunBlockAsync("start-again", on: 2);
         (await room.ShellAsync("kvctl --endpoints https://10.0.0.2:2379 get meanwhile"))

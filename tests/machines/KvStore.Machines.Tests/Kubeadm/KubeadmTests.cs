@@ -153,9 +153,16 @@ public sealed class KubeadmTests(Releases releases, ITestOutputHelper output)
 
         await cluster.RunBlockAsync("stop");
         await cluster.First.RunBlockAsync("backup");
-        await cluster.RunBlockAsync("restore", await cluster.PrepareRestoreAsync() + " TOOL=/opt/etcd/etcdutl");
+        await cluster.ShareAsync("backup.db");
+        var bump = (await cluster.First.ShellAsync("kvctl snapshot bump backup.db")).Trim();
+        var variables = $"CLUSTER={cluster.Members} BUMP={bump} TOOL=/opt/etcd/etcdutl";
+        await SpoilRestoreOfEtcdAsync(cluster.First, variables);
+        await cluster.RunBlockAsync("restore-etcd", variables);
         await cluster.RunBlockAsync("back");
         await cluster.StartPodsAsync();
+        (await cluster.First.AttemptBlockAsync("restore-etcd", variables))
+            .Output.Should()
+            .EndWith("/done\n", "a repeat must not stop the member");
         await cluster.First.RunBlockAsync("pin", "REPOSITORY=null TAG=null");
 
         (await cluster.ProgramsAsync()).Should().AllBe("etcd");
@@ -176,13 +183,12 @@ public sealed class KubeadmTests(Releases releases, ITestOutputHelper output)
         var last = await CreateAsync(cluster.First, "not-saved");
 
         await cluster.RunBlockAsync("stop");
-        var variables = await cluster.PrepareRestoreAsync();
-        await SpoilRestoreAsync(cluster.First, variables);
-        await cluster.RunBlockAsync("restore", variables);
+        await cluster.First.RunBlockAsync("restore-file", $"CLUSTER={cluster.Members}");
+        await cluster.ShareAsync("cluster.restore");
+        await SpoilRestoreAsync(cluster.First);
+        await cluster.RunBlockAsync("restore");
+        (await cluster.First.RunBlockAsync("restore")).Should().Contain("unchanged: ");
         await cluster.StartPodsAsync();
-        (await cluster.First.AttemptBlockAsync("restore", variables))
-            .Output.Should()
-            .EndWith("/done\n", "a repeat must not stop the member");
 
         (await VotersAsync(cluster.First)).Should().Be("node1 node2 node3");
         foreach (var node in cluster.Nodes)
@@ -193,18 +199,26 @@ public sealed class KubeadmTests(Releases releases, ITestOutputHelper output)
         (await CreateAsync(cluster.First, "restored")).Should().BeGreaterThan(last + 1_000_000_000);
     }
 
+    /// <summary>A damaged file must be refused before the member is stopped.</summary>
+    private static async Task SpoilRestoreAsync(Node node)
+    {
+        await node.ShellAsync("mv cluster.restore whole.restore; head -c 5000 whole.restore > cluster.restore");
+        (await node.AttemptBlockAsync("restore", "")).ExitCode.Should().NotBe(0);
+        await node.ShellAsync("kvctl get health; mv whole.restore cluster.restore");
+    }
+
     /// <summary>
     /// Makes a restore fail twice: with a damaged backup, and by a kill while neither the old nor the new data is in
     /// place.
     /// </summary>
-    private static async Task SpoilRestoreAsync(Node node, string variables)
+    private static async Task SpoilRestoreOfEtcdAsync(Node node, string variables)
     {
         await node.ShellAsync("mv backup.db whole.db; head -c 5000 whole.db > backup.db");
-        (await node.AttemptBlockAsync("restore", variables)).ExitCode.Should().NotBe(0);
+        (await node.AttemptBlockAsync("restore-etcd", variables)).ExitCode.Should().NotBe(0);
         await node.ShellAsync("kvctl get health; mv whole.db backup.db");
 
         const string Killing = """mv() { [ $1 != $DATA/restored/member ] || kill -KILL $$; command mv "$@"; }""";
-        (await node.AttemptBlockAsync("restore", $"{variables}\n{Killing}")).ExitCode.Should().NotBe(0);
+        (await node.AttemptBlockAsync("restore-etcd", $"{variables}\n{Killing}")).ExitCode.Should().NotBe(0);
         await node.ShellAsync("[ ! -e $DATA/member ]; ls -d $DATA/{before-*,restored}/member");
     }
 

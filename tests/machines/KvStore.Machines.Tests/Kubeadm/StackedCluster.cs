@@ -11,6 +11,9 @@ internal sealed partial class StackedCluster : IAsyncDisposable
 
     public Node First => Nodes[0];
 
+    /// <summary>The value of CLUSTER in the guide's restore.</summary>
+    public string Members => string.Join(',', Nodes.Select(node => $"{node.Name}=https://{node.Address}:2380"));
+
     /// <summary>
     /// Sets up a running cluster as docs/operate/kubeadm.md says. The given shell variables override that page's
     /// settings.
@@ -44,15 +47,11 @@ internal sealed partial class StackedCluster : IAsyncDisposable
 
     public Task<string[]> ProgramsAsync() => Task.WhenAll(Nodes.Select(node => node.ProgramAsync()));
 
-    /// <summary>
-    /// Gives all nodes the first node's backup. Returns the variables for step 2 of the guide's restore.
-    /// </summary>
-    public async Task<string> PrepareRestoreAsync()
+    /// <summary>Gives all nodes a file of the first node.</summary>
+    public async Task ShareAsync(string file)
     {
         foreach (var node in Nodes.Skip(1))
-            await Podman.CommandAsync("cp", $"{First.Container}:/root/backup.db", $"{node.Container}:/root/");
-        var members = string.Join(',', Nodes.Select(node => $"{node.Name}=https://{node.Address}:2380"));
-        return $"CLUSTER={members} BUMP={(await First.ShellAsync("kvctl snapshot bump backup.db")).Trim()}";
+            await Podman.CommandAsync("cp", $"{First.Container}:/root/{file}", $"{node.Container}:/root/");
     }
 
     public async ValueTask DisposeAsync() => await Task.WhenAll(Nodes.Select(node => node.DisposeAsync().AsTask()));

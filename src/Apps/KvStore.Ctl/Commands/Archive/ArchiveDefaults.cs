@@ -98,13 +98,17 @@ internal sealed class ArchiveDefaults(Invocation call, OpenedArchive archive, Ar
 
     /// <summary>
     /// A cluster that has lost its data and started empty begins an unrelated history. Its operator then wants the
-    /// other history. <paramref name="isGuess"/> is false if the command line leaves nothing to choose.
+    /// other history. A restored cluster raises no doubt, because its operator has chosen its data already.
+    /// <paramref name="isGuess"/> is false if the command line leaves nothing to choose.
     /// </summary>
     private void CheckHistories(bool isGuess)
     {
         if (!HasDefaultHistory || _running?.History is not { } own)
             return;
-        var ownRoot = archive.Histories.Where(known => ArchiveNames.Folder(known) == own).Select(RootOf).ToList();
+        var archived = archive.Histories.FindAll(known => ArchiveNames.Folder(known) == own);
+        if (archived.Exists(known => archive.LineageOf(known)?.IsRestored == true))
+            return;
+        var ownRoot = archived.ConvertAll(RootOf);
         var unrelated = archive.Histories.FindAll(known => !ownRoot.Contains(RootOf(known)));
         if (unrelated.Count == 0)
             return;

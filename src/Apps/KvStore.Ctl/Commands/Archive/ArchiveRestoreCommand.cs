@@ -1,10 +1,7 @@
 using KvStore.Archive;
-using KvStore.EtcdFormat;
 using KvStore.Node;
-using KvStore.Platform;
 using KvStore.Platform.Linux;
 using KvStore.Primitives;
-using KvStore.RocksDb;
 
 namespace KvStore.Ctl;
 
@@ -14,10 +11,7 @@ namespace KvStore.Ctl;
 /// </summary>
 internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archive, long? givenBump)
 {
-    private const int PieceBytes = 1 << 20;
-
-    private readonly ArchiveReplay _replay = archive.Replay(archive.Moment());
-    private long _bump;
+    private readonly ArchivedState _state = new(call, archive, givenBump);
 
     private static Flag<string> BumpRevisionFlag =>
         Flag.Text(
@@ -73,7 +67,9 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
             var plan = await FoundingFlags.PlanAsync(target, call.Environment.Time, call.Stopping);
             if (target.Replaces)
             {
-                var replacement = new DataReplacement(call, target.Directories);
+                // --bump-revision 0 asks for the archived revisions.
+                var guard = bump == 0 ? null : target.Guard(RaiseAbove);
+                var replacement = new DataReplacement(call, target.Directories) { Guard = guard };
                 await Outcome.ReportAsync(call, () =>
                     OpenedArchive.WithAsync(call, 1, ArchiveUse.Restore, archive =>
                         new ArchiveRestoreCommand(call, archive, bump).Replace(replacement, plan)
@@ -138,9 +134,10 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
             : throw CtlException.Failure($"open {given}: no such file or directory");
     }
 
-    private static RocksOrderedStoreProvider Stores() => new(new RocksStoreOptions());
+    private static string RaiseAbove(Revision revision) =>
+        $"give all members a --bump-revision that leads above {revision}";
 
-    private string SameFlags() => SameFlags(_replay.Reached.Index.Value, _bump);
+    private string SameFlags() => SameFlags(_state.Reached.Index.Value, _state.Bump);
 
     private string SameFlags(ulong index, long bump) =>
         FormattableString.Invariant(
@@ -159,49 +156,19 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
                 : null;
         RestoredData Data(Revision revision)
         {
-            WarnOfLaterWrites(replacement.WaitingChanges);
-            return new RestoredData(revision, _bump > 0 ? SameFlags() : null);
+            if (_state.IsLatest)
+                LaterWrites.Warn(call, replacement.WaitingChanges, archive.Reader.History, _state.Reached.Revision);
+            return new RestoredData(revision, _state.Bump > 0 ? SameFlags() : null);
         }
 
-        var outcome = replacement.Run(plan, same, () => Data(Verify()), store => Data(Fill(store)));
+        var outcome = replacement.Run(plan, same, () => Data(_state.Verify()), store => Data(_state.Fill(store)));
         call.Output.Write((same ?? SameFlags()) + "\n");
         return outcome;
     }
 
-    /// <summary>
-    /// Warns if the archive's last state is restored over a member that has later writes. An operator who chooses an
-    /// earlier moment gives those up on purpose.
-    /// </summary>
-    private void WarnOfLaterWrites(QueueHandover waiting)
-    {
-        var restored = _replay.Reached.Revision;
-        if (restored < _replay.SpanEnd.Revision)
-            return;
-        try
-        {
-            var queued = waiting.HighestRevision(archive.Reader.History);
-            if (queued > restored)
-                call.Errors.Write(
-                    $"warning: this restore ends at revision {restored}, but the member's old data has writes up to revision {queued} at least; "
-                        + "to keep them, start no restored member, put the old folder `member` back, and run `kvctl member recover`\n"
-                );
-        }
-        catch (StorageException failed)
-        {
-            call.Errors.Write(GoText.Of($"warning: the member's old data may have later writes: {failed.Message}\n"));
-        }
-    }
-
-    private Revision Verify()
-    {
-        var highest = HighestRevision();
-        _replay.Run(static _ => { }, static _ => { });
-        return new Revision(_replay.Reached.Revision.Value + ChooseBump(highest, _replay.Reached));
-    }
-
     private string ToDirectory(BootstrapPlan plan, NewDataDirectory directory, NodeOptions options)
     {
-        var revision = directory.Restore(plan, Fill);
+        var revision = directory.Restore(plan, _state.Fill);
         return $"{Restored(revision)} to {GoText.Of(options.DataDirectory)}: member {plan.Self} of cluster {plan.Cluster}";
     }
 
@@ -213,16 +180,14 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
     {
         var isStream = OutputFiles.IsStream(path);
         using var work = WorkDirectory.Create(isStream ? WorkNames.InTempFolder("restore") : WorkNames.Beside(path));
-        using var store = Stores().Open(work.Path + "/store");
-        var revision = Fill(store);
-        ArchiveRestore.MarkAsSnapshot(store, _replay.Reached);
-        var image = SnapshotImage.Of(store, () => !call.Stopping.IsCancellationRequested)
-            ?? throw new OperationCanceledException();
+        using var store = ArchivedState.OpenStoreIn(work);
+        var revision = _state.Fill(store);
+        var pieces = _state.SnapshotOf(store);
         var whole = isStream ? work.Path + "/snapshot" : path;
         try
         {
             var part = work.Path + "/part";
-            WholeFile.WriteAsync(whole, part, file => WriteAsync(image, file), call.Stopping).GetAwaiter().GetResult();
+            WholeFile.WriteAsync(whole, part, file => WriteAsync(pieces, file), call.Stopping).GetAwaiter().GetResult();
         }
         catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
         {
@@ -234,56 +199,18 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
         return $"{Restored(revision)} to the snapshot {GoText.Of(path)}";
     }
 
-    /// <summary>Completes on the calling thread, which owns the image's store.</summary>
-    private Task<long> WriteAsync(SnapshotImage image, FileStream file)
+    /// <summary>Completes on the calling thread, which owns the snapshot's store.</summary>
+    private static Task<long> WriteAsync(IEnumerable<ReadOnlyMemory<byte>> pieces, FileStream file)
     {
-        var written = 0L;
-        archive.ShowProgress(() =>
-            $"{GoNumbers.Size((ulong)Volatile.Read(ref written))} of {GoNumbers.Size((ulong)image.TotalBytes)} written"
-        );
-        foreach (var piece in image.Pieces(PieceBytes))
+        foreach (var piece in pieces)
         {
-            call.Stopping.ThrowIfCancellationRequested();
             file.Write(piece.Span);
             OutputFiles.BeginWriteBack(file);
-            Interlocked.Add(ref written, piece.Length);
         }
 
-        return Task.FromResult(written);
-    }
-
-    private Revision Fill(IOrderedStore store)
-    {
-        var highest = HighestRevision();
-        return ArchiveRestore.Run(
-            _replay,
-            store,
-            reached =>
-            {
-                archive.ShowProgress(static () => "removing compacted versions");
-                return ChooseBump(highest, reached);
-            },
-            call.Stopping.ThrowIfCancellationRequested
-        );
-    }
-
-    /// <summary>
-    /// The highest revision in any of the archive's histories (timelines). All count, because clients may have seen the
-    /// revisions of a cluster that was restored earlier. Zero if --bump-revision is given.
-    /// </summary>
-    private Revision HighestRevision() =>
-        givenBump is null
-            ? archive.Histories.Max(history => ArchiveSpans.HighestRevision(archive.ReaderOf(history)))
-            : Revision.Zero;
-
-    private long ChooseBump(Revision highest, ArchivePosition reached)
-    {
-        var known = highest > reached.Revision ? highest : reached.Revision;
-        var raised = RestoreClock.RevisionAbove(known, call.Environment.Time.GetUtcNow());
-        _bump = givenBump ?? (raised.Value - reached.Revision.Value);
-        return _bump;
+        return Task.FromResult(file.Position);
     }
 
     private string Restored(Revision revision) =>
-        $"restored {_replay.Reached}" + (_bump == 0 ? "" : $" as revision {revision}");
+        $"restored {_state.Reached}" + (_state.Bump == 0 ? "" : $" as revision {revision}");
 }

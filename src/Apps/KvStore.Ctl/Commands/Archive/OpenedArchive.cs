@@ -168,6 +168,20 @@ internal sealed class OpenedArchive : IDisposable
         return ancestry;
     }
 
+    /// <summary>The origin of a history. Null if it is unreadable.</summary>
+    public ArchiveLineage? LineageOf(ulong history)
+    {
+        try
+        {
+            return ReaderOf(history).ReadLineage();
+        }
+        catch (ArchiveException)
+        {
+            // A member may be just writing the object that names the origin; `archive verify` reports its damage.
+            return null;
+        }
+    }
+
     /// <summary>The moment that one of the <see cref="MomentFlags"/> names, or the latest.</summary>
     public ArchiveMoment Moment()
     {
@@ -281,20 +295,7 @@ internal sealed class OpenedArchive : IDisposable
     /// </summary>
     private bool Existed(ulong history) => Url.AsOf is null || ReaderOf(history).StoredBytes > 0;
 
-    private ulong? ParentOf(ulong history)
-    {
-        try
-        {
-            var parent = ReaderOf(history).ReadLineage().Parent;
-            return parent == 0 ? null : parent;
-        }
-        catch (ArchiveException)
-        {
-            // An unknown parent is no relation. A member may be just writing the object that names the parent;
-            // `archive verify` reports its damage.
-            return null;
-        }
-    }
+    private ulong? ParentOf(ulong history) => LineageOf(history) is { Parent: not 0 and var parent } ? parent : null;
 
     private static ArchiveKeys ReadKeys(string source, string path) =>
         Read($"invalid {source} {GoText.Quote(path)}", () =>

@@ -69,6 +69,7 @@ internal static class ClusterCommands
                 Completes = [Names.FolderMembers],
                 Run = static call => Outcome.ReportAsync(call, () => RemoveAsync(call)),
             },
+            ClusterRestoreCommand.Definition,
         };
 
     private static Outcome Create(Invocation call)
