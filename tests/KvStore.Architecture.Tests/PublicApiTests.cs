@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Reflection;
 using PublicApiGenerator;
 
@@ -46,18 +45,14 @@ public sealed class PublicApiTests
             .Should()
             .BeEquivalentTo(PackedProjects().Select(static project => $"KvStore.{project}.txt"));
 
-    /// <summary>
-    /// The packages that the client depends on may show a type in IntelliSense only if the client's public API uses
-    /// that type.
-    /// </summary>
+    /// <summary>A type of the packages below the client is public only if the client's public API uses it.</summary>
     [Fact]
-    public void PackagesBelowTheClient_ShowEditorsOnlyWhatUsersNeed()
+    public void PackagesBelowTheClient_ShowOnlyWhatUsersNeed()
     {
         string[] projects = ["Primitives", "Grpc", "Grpc.Client"];
         var shown =
             from project in projects
             from type in Assembly.LoadFrom(Assemblies.PathOf(project)).GetExportedTypes()
-            where !type.IsNested && !type.IsDefined(typeof(EditorBrowsableAttribute), inherit: false)
             select type.Name;
         string[] needed =
         [

@@ -5,7 +5,7 @@ using KvStore.Primitives;
 namespace KvStore.Load;
 
 /// <summary>A kind of load. Creates the clients.</summary>
-public interface IWorkload
+internal interface IWorkload
 {
     string Name { get; }
 
@@ -23,7 +23,7 @@ public interface IWorkload
 }
 
 /// <summary>A client that sends one call at a time. Not thread-safe.</summary>
-public interface ILoadClient : IDisposable
+internal interface ILoadClient : IDisposable
 {
     /// <summary>
     /// Sends one call and returns the size of the answer. Throws <see cref="KvStore.Grpc.GrpcException"/> if it failed.

@@ -10,7 +10,7 @@ namespace KvStore.Load;
 /// Renews leases in turn, with a stream for each client. The leases are granted before the first run; later runs use
 /// them again.
 /// </summary>
-public sealed class KeepAliveWorkload(int leases, TimeSpan timeToLive, CallOptions options) : IWorkload
+internal sealed class KeepAliveWorkload(int leases, TimeSpan timeToLive, CallOptions options) : IWorkload
 {
     private const string KeepAlivePath = "/etcdserverpb.Lease/LeaseKeepAlive";
     private const string GrantPath = "/etcdserverpb.Lease/LeaseGrant";

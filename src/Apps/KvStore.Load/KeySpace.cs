@@ -8,7 +8,7 @@ using KvStore.Primitives;
 namespace KvStore.Load;
 
 /// <summary>The keys of a load: a prefix and a number with leading zeros. All keys have the same length.</summary>
-public sealed record KeySpace
+internal sealed record KeySpace
 {
     public string Prefix { get; init; } = "";
 
@@ -58,7 +58,7 @@ public sealed record KeySpace
 }
 
 /// <summary>Chooses the next key: at random, or in order over all clients.</summary>
-public sealed class KeySequence(KeySpace keys, bool isSequential)
+internal sealed class KeySequence(KeySpace keys, bool isSequential)
 {
     private long _next = -1;
 

@@ -5,7 +5,7 @@ namespace KvStore.Load;
 /// <summary>
 /// Records latencies in a histogram with three significant digits. Thread-safe. Recording does not allocate memory.
 /// </summary>
-public sealed class LatencyRecorder
+internal sealed class LatencyRecorder
 {
     /// <summary>The maximum of the histogram. Longer latencies are recorded as this value.</summary>
     public static readonly TimeSpan Longest = TimeSpan.FromSeconds(60);
@@ -39,10 +39,10 @@ public sealed class LatencyRecorder
 /// <summary>One percentile of the latencies.</summary>
 /// <param name="Percent">0 (the shortest latency) to 100 (the longest).</param>
 /// <param name="Micros">The latency in microseconds.</param>
-public sealed record LatencyPercentile(double Percent, double Micros);
+internal sealed record LatencyPercentile(double Percent, double Micros);
 
 /// <summary>The summary of a histogram, in microseconds.</summary>
-public sealed record LatencySummary
+internal sealed record LatencySummary
 {
     public static readonly LatencySummary Empty = new() { Percentiles = [] };
 

@@ -2,7 +2,7 @@ using KvStore.Grpc.Client;
 
 namespace KvStore.Load;
 
-public sealed record LoadPlan
+internal sealed record LoadPlan
 {
     /// <summary>
     /// The connections, over which the clients are spread. Empty for a workload with its own connections.
@@ -55,7 +55,7 @@ public sealed record LoadPlan
 }
 
 /// <summary>How the calls of a run with a rate are spread over its clients.</summary>
-public enum Pace
+internal enum Pace
 {
     /// <summary>
     /// Every client has its own schedule, with even intervals. The latency starts at the scheduled time, so that it

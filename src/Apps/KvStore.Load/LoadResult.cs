@@ -1,6 +1,6 @@
 namespace KvStore.Load;
 
-public sealed record LoadResult
+internal sealed record LoadResult
 {
     public required string Workload { get; init; }
 

@@ -4,7 +4,7 @@ using KvStore.Primitives;
 namespace KvStore.Load;
 
 /// <summary>Runs the clients of one workload. Use an instance for one run.</summary>
-public sealed class LoadRun(IWorkload workload, LoadPlan plan)
+internal sealed class LoadRun(IWorkload workload, LoadPlan plan)
 {
     /// <summary>
     /// A client waits this long after a failed call, so that it does not flood a server that refuses everything.

@@ -4,7 +4,7 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Load;
 
-public sealed class PutWorkload(KeySpace keys, CallOptions options, bool isSequential = false) : IWorkload
+internal sealed class PutWorkload(KeySpace keys, CallOptions options, bool isSequential = false) : IWorkload
 {
     internal const string Path = "/etcdserverpb.KV/Put";
 
@@ -27,7 +27,7 @@ public sealed class PutWorkload(KeySpace keys, CallOptions options, bool isSeque
 }
 
 /// <summary>Mixes linearizable reads of single keys with puts.</summary>
-public sealed class MixedWorkload(KeySpace keys, CallOptions options, int readPercent) : IWorkload
+internal sealed class MixedWorkload(KeySpace keys, CallOptions options, int readPercent) : IWorkload
 {
     public string Name => "mixed";
 

@@ -6,7 +6,7 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Load;
 
 /// <summary>Reads single keys.</summary>
-public sealed class RangeWorkload(KeySpace keys, CallOptions options, bool isSerializable) : IWorkload
+internal sealed class RangeWorkload(KeySpace keys, CallOptions options, bool isSerializable) : IWorkload
 {
     internal const string Path = "/etcdserverpb.KV/Range";
 
@@ -24,7 +24,7 @@ public sealed class RangeWorkload(KeySpace keys, CallOptions options, bool isSer
 /// <summary>
 /// Reads a range with the same request each time: all keys with a prefix, a page of them, or only their number.
 /// </summary>
-public sealed class ListWorkload(string name, RangeRequest request, CallOptions options) : IWorkload
+internal sealed class ListWorkload(string name, RangeRequest request, CallOptions options) : IWorkload
 {
     private readonly byte[] _encoded = request.ToByteArray();
 
@@ -35,7 +35,7 @@ public sealed class ListWorkload(string name, RangeRequest request, CallOptions 
 }
 
 /// <summary>Reads a range with RangeStream, without decoding the answers.</summary>
-public sealed class RangeStreamWorkload(RangeRequest request, CallOptions options) : IWorkload
+internal sealed class RangeStreamWorkload(RangeRequest request, CallOptions options) : IWorkload
 {
     internal const string Path = "/etcdserverpb.KV/RangeStream";
 

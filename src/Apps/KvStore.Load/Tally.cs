@@ -6,7 +6,7 @@ namespace KvStore.Load;
 /// Counts the calls of one run. Calls before <see cref="Begin"/> belong to the warm-up and are not measured.
 /// Thread-safe.
 /// </summary>
-public sealed class Tally(TimeProvider time)
+internal sealed class Tally(TimeProvider time)
 {
     /// <summary>Maximum length of the timeline: enough for a chart. Later calls count in its last second.</summary>
     private const int SecondsMax = 3600;

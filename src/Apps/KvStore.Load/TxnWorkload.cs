@@ -9,7 +9,7 @@ namespace KvStore.Load;
 /// Updates a key if its mod revision has not changed, else reads it, as control planes such as Kubernetes do. Each
 /// client has its own keys, so after the first round every transaction succeeds.
 /// </summary>
-public sealed class TxnWorkload(KeySpace keys, LoadPlan plan, CallOptions options) : IWorkload
+internal sealed class TxnWorkload(KeySpace keys, LoadPlan plan, CallOptions options) : IWorkload
 {
     internal const string Path = "/etcdserverpb.KV/Txn";
 

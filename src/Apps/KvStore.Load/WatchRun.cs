@@ -6,7 +6,7 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Load;
 
 /// <summary>Runs watchers of a prefix while clients write keys with it. Use an instance for one run.</summary>
-public sealed class WatchRun
+internal sealed class WatchRun
 {
     internal const string Path = "/etcdserverpb.Watch/Watch";
 
@@ -177,7 +177,7 @@ public sealed class WatchRun
     }
 }
 
-public sealed record WatchPlan
+internal sealed record WatchPlan
 {
     /// <summary>The connections of the watch streams. The writers use separate connections.</summary>
     public required IReadOnlyList<GrpcChannel> Channels { get; init; }
@@ -212,4 +212,4 @@ public sealed record WatchPlan
 /// <param name="Events">The delivered events. Their latency starts when the put is sent.</param>
 /// <param name="Puts">The writes.</param>
 /// <param name="Missing">The number of expected events that did not arrive in time.</param>
-public sealed record WatchResult(LoadResult Events, LoadResult Puts, long Missing);
+internal sealed record WatchResult(LoadResult Events, LoadResult Puts, long Missing);

@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
 namespace KvStore.Grpc.Client;
 
 /// <summary>Options for a single call.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record CallOptions
+internal sealed record CallOptions
 {
     public static readonly CallOptions None = new();
 
@@ -34,8 +31,7 @@ public sealed record CallOptions
 /// When a failed unary call may be retried. Only the caller knows whether executing it twice does harm. After an
 /// unreachable endpoint the next is always tried, because nothing was sent.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum RepeatRule
+internal enum RepeatRule
 {
     Never,
 
@@ -49,8 +45,7 @@ public enum RepeatRule
 /// What a unary call does about a server without a leader. It has an effect only with
 /// <see cref="GrpcChannelOptions.AvoidsLeaderless"/>.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum LeaderlessRule
+internal enum LeaderlessRule
 {
     /// <summary>The call waits for the server's answer.</summary>
     Wait,

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.ComponentModel;
 using Google.Protobuf;
 using Grpc.Core;
 
@@ -14,8 +13,7 @@ namespace KvStore.Grpc.Client;
 /// Grpc.Net.Client sends the calls. To behave like etcd's client, a wrapper around it handles retries and error texts,
 /// and an endpoint pool chooses endpoints and tracks their health (ADR 0001).
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class GrpcChannel : IDisposable
+internal sealed class GrpcChannel : IDisposable
 {
     private readonly EndpointPool _pool;
     private readonly Lazy<CallInvoker> _streams;
@@ -205,7 +203,7 @@ public sealed class GrpcChannel : IDisposable
             path,
             static (path, made) =>
             {
-                RpcMethod.TrySplit(path, out var service, out var name);
+                GrpcHeaders.TrySplitPath(path, out var service, out var name);
                 return new Method<EncodedMessage, EncodedMessage>(
                     made.Type,
                     service,

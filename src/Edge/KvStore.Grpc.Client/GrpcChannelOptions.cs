@@ -1,11 +1,9 @@
-using System.ComponentModel;
 using System.Net;
 
 namespace KvStore.Grpc.Client;
 
 /// <summary>Settings of a channel. Read when the channel is created.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record GrpcChannelOptions
+internal sealed record GrpcChannelOptions
 {
     /// <summary>The default of <see cref="ConnectTimeout"/>.</summary>
     public static readonly TimeSpan ConnectTimeoutDefault = TimeSpan.FromSeconds(30);

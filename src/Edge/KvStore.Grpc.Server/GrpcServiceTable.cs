@@ -72,7 +72,7 @@ public sealed class GrpcServiceTable
     /// <summary>The error of Go's server for a path without a handler.</summary>
     internal GrpcStatus UnknownPath(string path)
     {
-        if (!RpcMethod.TrySplit(path, out var service, out var method))
+        if (!GrpcHeaders.TrySplitPath(path, out var service, out var method))
             return GrpcTexts.MalformedPath(path);
         return _services.Contains(service)
             ? GrpcTexts.UnknownMethod(method, service)

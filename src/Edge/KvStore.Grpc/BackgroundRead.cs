@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Diagnostics;
 
 namespace KvStore.Grpc;
@@ -15,8 +14,7 @@ namespace KvStore.Grpc;
 /// </remarks>
 /// <param name="read">Gets the last result, and returns the next.</param>
 /// <param name="patience">How long a caller waits before the read counts as hanging.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class BackgroundRead<T>(Func<T?, T> read, TimeSpan patience)
+internal sealed class BackgroundRead<T>(Func<T?, T> read, TimeSpan patience)
     where T : class
 {
     private readonly object _lock = new();

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.ComponentModel;
 
 namespace KvStore.Grpc;
 
@@ -8,8 +7,7 @@ namespace KvStore.Grpc;
 /// to check it, to use it, and to notice its renewal. A pipe, as from the shell's `&lt;(COMMAND)`, delivers its content
 /// only once, so that content is kept for the life of the process. Thread-safe.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class GivenFiles
+internal static class GivenFiles
 {
     /// <summary>A pipe may be endless. This limit is about 70 times the size of a system's bundle of CAs.</summary>
     private const int PipeBytesMax = 16 << 20;

@@ -1,13 +1,10 @@
-using System.ComponentModel;
-
 namespace KvStore.Grpc;
 
 /// <summary>
 /// Fits durations to .NET's timers, which refuse more than 49.7 days. People configure a year, or the largest number,
 /// to mean "no limit".
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class LongTimes
+internal static class LongTimes
 {
     /// <summary>A whole number of days below the timers' maximum.</summary>
     public static readonly TimeSpan TimerMax = TimeSpan.FromDays(49);

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Net.Sockets;
 
 namespace KvStore.Grpc;
@@ -8,8 +7,7 @@ namespace KvStore.Grpc;
 /// cut cable. An option that the system refuses is skipped: older versions of Windows lack some, and the connection
 /// works without them.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class SilentConnections
+internal static class SilentConnections
 {
     private const int ProtocolTcp = 6;
 

@@ -1,7 +1,6 @@
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
 using Grpc.Core;
-using KvStore.Grpc;
 using KvStore.Grpc.Server;
 using KvStore.Protocol;
 using KvStore.Protocol.Election;
@@ -18,7 +17,7 @@ namespace KvStore.Proxy;
 /// users: it passes each token on, and members decide. Call <see cref="Start"/> once it listens. To end it, call
 /// <see cref="Stop"/>, close the listeners, and dispose it.
 /// </summary>
-public sealed class GrpcProxy : IAsyncDisposable
+internal sealed class GrpcProxy : IAsyncDisposable
 {
     private readonly GrpcProxyOptions _options;
     private readonly Upstream _upstream;

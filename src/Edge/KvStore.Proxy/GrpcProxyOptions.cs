@@ -4,7 +4,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace KvStore.Proxy;
 
-public sealed record GrpcProxyOptions
+internal sealed record GrpcProxyOptions
 {
     public required IReadOnlyList<EndpointName> Endpoints { get; init; }
 

@@ -8,7 +8,7 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Proxy;
 
 /// <summary>The health and the metrics of a gRPC proxy and of its cluster. Thread-safe.</summary>
-public sealed class ProxyMonitoring
+internal sealed class ProxyMonitoring
 {
     /// <summary>The timeout of the health check's read, the same as in etcd.</summary>
     private static readonly TimeSpan _healthTimeMax = TimeSpan.FromSeconds(1);

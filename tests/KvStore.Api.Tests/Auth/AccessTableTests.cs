@@ -1,4 +1,4 @@
-using KvStore.Grpc;
+using KvStore.Grpc.Server;
 using KvStore.Protocol.Etcd;
 
 namespace KvStore.Api.Tests;

@@ -1,6 +1,5 @@
 using Google.Protobuf;
 using Grpc.Core;
-using KvStore.Grpc;
 using KvStore.Grpc.Server;
 using KvStore.Grpc.Testing;
 using KvStore.Protocol.Etcd;

@@ -36,7 +36,7 @@ public sealed class SilentEndpointTests : IDisposable
     [InlineData(false, RepeatRule.IfUnavailable)]
     [InlineData(true, RepeatRule.Never)]
     [InlineData(true, RepeatRule.IfUnavailable)]
-    public async Task Call_WhileOneEndpointIsSilent_IsAnsweredByTheOther(bool tls, RepeatRule rule)
+    internal async Task Call_WhileOneEndpointIsSilent_IsAnsweredByTheOther(bool tls, RepeatRule rule)
     {
         await using var host = await StartAsync(tls);
         var scheme = tls ? "https://" : "http://";

@@ -60,7 +60,7 @@ public sealed class ProcessCluster : IDisposable
     public long PeakBytes =>
         _peak?.Bytes ?? throw new InvalidOperationException("only members with budgets are measured");
 
-    public GrpcChannelOptions ChannelOptions =>
+    internal GrpcChannelOptions ChannelOptions =>
         new() { Tls = _options.HasTls ? ClientTls() : null, ConnectTimeout = _connectTimeout };
 
     private string Scheme => _options.HasTls || _options.HasHttpsUrls ? "https" : "http";
@@ -142,11 +142,11 @@ public sealed class ProcessCluster : IDisposable
     }
 
     /// <summary>The caller disposes the channel.</summary>
-    public GrpcChannel Connect(params IEnumerable<ServerProcess> members) =>
+    internal GrpcChannel Connect(params IEnumerable<ServerProcess> members) =>
         new([.. members.Select(Url)], ChannelOptions);
 
     /// <summary>Opens a further connection to the member. The cluster disposes the channel. Any thread.</summary>
-    public GrpcChannel OpenChannel(ServerProcess member, GrpcChannelOptions options)
+    internal GrpcChannel OpenChannel(ServerProcess member, GrpcChannelOptions options)
     {
         var channel = new GrpcChannel(Url(member), options with { Tls = ChannelOptions.Tls });
         _channels.Enqueue(channel);
@@ -154,7 +154,7 @@ public sealed class ProcessCluster : IDisposable
     }
 
     /// <summary>The cluster's shared channel to the member, which never retries a call. Any thread.</summary>
-    public GrpcChannel ChannelOf(ServerProcess member) =>
+    internal GrpcChannel ChannelOf(ServerProcess member) =>
         _sharedChannels.GetOrAdd(member.Name, _ => OpenChannel(member, new() { RepeatsMax = 0 }));
 
     /// <summary>

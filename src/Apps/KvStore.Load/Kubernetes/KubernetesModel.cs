@@ -5,7 +5,7 @@ namespace KvStore.Load;
 /// defaults. The rates for pods, events, other objects and reads are assumptions: they grow in proportion up to 5,000
 /// nodes, and more slowly beyond, except for reads.
 /// </summary>
-public sealed record KubernetesModel
+internal sealed record KubernetesModel
 {
     public const int NodesMax = 100_000;
 

@@ -2,7 +2,7 @@ using KvStore.Grpc.Client;
 
 namespace KvStore.Load;
 
-public sealed record KubernetesPlan
+internal sealed record KubernetesPlan
 {
     /// <summary>
     /// The usual length of a run, in compaction periods. The second compaction is the first that finds history to

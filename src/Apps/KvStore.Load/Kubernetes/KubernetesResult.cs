@@ -5,7 +5,7 @@ namespace KvStore.Load;
 /// <summary>
 /// The result of a <see cref="KubernetesRun"/>. All latencies count from the moment when the call was due.
 /// </summary>
-public sealed record KubernetesResult
+internal sealed record KubernetesResult
 {
     /// <summary>The limit for the 99th percentile of write latency, and of event latency.</summary>
     private const double WriteMillisMax = 100;
@@ -113,7 +113,7 @@ public sealed record KubernetesResult
 }
 
 /// <summary>Counts of answers that no correct store gives, however slow it is.</summary>
-public sealed record KubernetesFaults
+internal sealed record KubernetesFaults
 {
     /// <summary>A key was older than its last acknowledged write.</summary>
     public long MissingWrites { get; init; }

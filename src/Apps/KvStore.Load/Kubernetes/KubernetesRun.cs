@@ -9,7 +9,7 @@ namespace KvStore.Load;
 /// Simulates the API servers of a Kubernetes cluster, and checks what they see (ADR 0064). It fills the store, follows
 /// the schedule, waits for the last events, and rereads all keys. Use an instance for one run.
 /// </summary>
-public sealed class KubernetesRun
+internal sealed class KubernetesRun
 {
     private readonly KubernetesPlan _plan;
     private readonly KubernetesTally _tally = new();
@@ -206,7 +206,7 @@ public sealed class KubernetesRun
         };
 }
 
-public enum KubernetesStage
+internal enum KubernetesStage
 {
     Filling,
     Loading,

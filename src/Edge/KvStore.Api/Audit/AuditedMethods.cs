@@ -1,5 +1,5 @@
 using Google.Protobuf;
-using KvStore.Grpc;
+using KvStore.Grpc.Server;
 using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Memberships;
 using KvStore.Protocol.PrefixLimits;

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Runtime.CompilerServices;
 using Google.Protobuf;
 
@@ -7,8 +6,7 @@ namespace KvStore.Grpc.Client;
 /// <summary>
 /// A call with a stream of messages in both directions. One reader and one writer at a time. Disposing ends the call.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class DuplexCall<TRequest, TResponse>(StreamCall stream, MessageParser<TResponse> parser) : IDisposable
+internal sealed class DuplexCall<TRequest, TResponse>(StreamCall stream, MessageParser<TResponse> parser) : IDisposable
     where TRequest : IMessage<TRequest>
     where TResponse : IMessage<TResponse>
 {

@@ -1,11 +1,9 @@
-using System.ComponentModel;
 using Google.Protobuf;
 
 namespace KvStore.Grpc.Client;
 
 /// <summary>The stream of responses to one request. One reader at a time. Disposing ends the call.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class ServerStreamingCall<TResponse>(StreamCall stream, MessageParser<TResponse> parser) : IDisposable
+internal sealed class ServerStreamingCall<TResponse>(StreamCall stream, MessageParser<TResponse> parser) : IDisposable
     where TResponse : IMessage<TResponse>
 {
     private readonly Func<ReadOnlyMemory<byte>, TResponse> _read = answer => parser.ParseFrom(answer.Span);

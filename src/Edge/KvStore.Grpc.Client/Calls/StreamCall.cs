@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Runtime.CompilerServices;
 using Grpc.Core;
 
@@ -8,8 +7,7 @@ namespace KvStore.Grpc.Client;
 /// A call with a stream of encoded messages in both directions. One reader and one writer at a time, on any threads.
 /// Disposing ends the call. If it was still open, the server sees a cancellation.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class StreamCall : IDisposable
+internal sealed class StreamCall : IDisposable
 {
     private readonly CallDeadline _deadline;
     private readonly AsyncDuplexStreamingCall<EncodedMessage, EncodedMessage> _call;

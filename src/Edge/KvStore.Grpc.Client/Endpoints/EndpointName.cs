@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
@@ -9,8 +8,7 @@ namespace KvStore.Grpc.Client;
 /// An endpoint as users write it, parsed: where to connect, whether to use TLS, and the value of `:authority`. The text
 /// is for logs and errors, so parsing replaces the user part of a URL by `***`.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record EndpointName(string Text, string Host, int Port, bool IsTls, string? SocketPath)
+internal sealed record EndpointName(string Text, string Host, int Port, bool IsTls, string? SocketPath)
 {
     /// <summary>etcd's client port, used if the endpoint has none.</summary>
     private const int DefaultPort = 2379;

@@ -52,7 +52,7 @@ public sealed record TlsServerOptions
     public Action<EndPoint?, string>? OnRejected { get; init; }
 
     /// <summary>Called when changed files were read and are in use. Any thread; must not throw.</summary>
-    public Action<TlsMaterial>? OnReplaced { get; init; }
+    internal Action<TlsMaterial>? OnReplaced { get; init; }
 
     /// <summary>Called when changed files cannot be used and the old certificates stay in use.</summary>
     public Action<Exception>? OnUnreadable { get; init; }

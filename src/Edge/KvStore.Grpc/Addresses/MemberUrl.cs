@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using System.Text;
@@ -14,8 +13,7 @@ namespace KvStore.Grpc;
 /// <param name="Scheme">In lower case.</param>
 /// <param name="Host">Without brackets; for a socket its path.</param>
 /// <param name="Port">0 for a socket.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record MemberUrl(string Text, string Scheme, string Host, int Port)
+internal sealed record MemberUrl(string Text, string Scheme, string Host, int Port)
 {
     /// <summary>Linux's maximum length for the path of a socket.</summary>
     private const int SocketPathBytesMax = 107;

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Net;
 
 namespace KvStore.Grpc;
@@ -11,8 +10,7 @@ namespace KvStore.Grpc;
 /// .NET runs the lookups of one name one after the other, on the thread pool. With a silent name server each takes 5 s,
 /// so the fourth connection to a host would wait for 20 s, and the blocked pool threads would delay other work.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class NameLookup
+internal sealed class NameLookup
 {
     private readonly Lock _lock = new();
     private readonly Dictionary<string, Task<IPAddress[]>> _running = new(StringComparer.OrdinalIgnoreCase);

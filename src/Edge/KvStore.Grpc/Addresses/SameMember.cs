@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
@@ -9,8 +8,7 @@ namespace KvStore.Grpc;
 /// Checks whether two lists of URLs belong to the same member. As in etcd, the texts must be equal, or the hosts must
 /// have the same addresses. People use a host name in one flag and its address in another.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class SameMember
+internal static class SameMember
 {
     private static readonly TimeSpan _retryDelay = TimeSpan.FromSeconds(1);
 

@@ -1,11 +1,9 @@
 using System.Buffers;
-using System.ComponentModel;
 
 namespace KvStore.Grpc;
 
 /// <summary>Values of `-bin` headers. They are base64, written without padding and read with or without it.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class BinaryMetadata
+internal static class BinaryMetadata
 {
     private static readonly SearchValues<char> _alphabet = SearchValues.Create(
         "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"

@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
 namespace KvStore.Grpc;
 
 /// <summary>Names of the gRPC headers, in lower case as in HTTP/2.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class GrpcHeaders
+internal static class GrpcHeaders
 {
     public const string ContentType = "application/grpc";
     public const string Status = "grpc-status";
@@ -37,4 +34,16 @@ public static class GrpcHeaders
                 or "CONTENT-LENGTH"
                 or "DATE"
                 or "SERVER";
+
+    /// <summary>
+    /// Splits a request path at its last slash. False if there is no slash after the first character.
+    /// </summary>
+    public static bool TrySplitPath(string path, out string service, out string method)
+    {
+        var name = path.StartsWith('/') ? path.AsSpan(1) : path;
+        var slash = name.LastIndexOf('/');
+        service = slash < 0 ? "" : name[..slash].ToString();
+        method = slash < 0 ? "" : name[(slash + 1)..].ToString();
+        return slash >= 0;
+    }
 }

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Text;
 
 namespace KvStore.Grpc;
@@ -8,8 +7,7 @@ namespace KvStore.Grpc;
 /// so invalid UTF-8 neither breaks the connection nor is altered (Ada Logics' 2022 audit of etcd:
 /// `client-api-version`).
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class MetadataText
+internal static class MetadataText
 {
     private static readonly UTF8Encoding _strictUtf8 = new(
         encoderShouldEmitUTF8Identifier: false,

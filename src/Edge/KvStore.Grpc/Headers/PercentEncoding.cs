@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Text;
 
 namespace KvStore.Grpc;
@@ -7,8 +6,7 @@ namespace KvStore.Grpc;
 /// The encoding of `grpc-message`: UTF-8, with `%` and all bytes outside 0x20–0x7E written as %XX. Decoding never
 /// fails: as the protocol requires, an invalid escape is kept unchanged.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class PercentEncoding
+internal static class PercentEncoding
 {
     public static string Encode(string text)
     {

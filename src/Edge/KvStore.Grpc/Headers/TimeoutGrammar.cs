@@ -1,11 +1,9 @@
-using System.ComponentModel;
 using System.Globalization;
 
 namespace KvStore.Grpc;
 
 /// <summary>The `grpc-timeout` header: one to eight digits and a unit (H M S m u n).</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class TimeoutGrammar
+internal static class TimeoutGrammar
 {
     private const int DigitsMax = 8;
 

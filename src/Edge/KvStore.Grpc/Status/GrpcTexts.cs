@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Globalization;
 
 namespace KvStore.Grpc;
@@ -7,8 +6,7 @@ namespace KvStore.Grpc;
 /// The error texts of Go's gRPC server (1.6x–1.7x) for malformed calls. Clients and tests compare them, so do not
 /// change them. Quoting follows Go's `%q`.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class GrpcTexts
+internal static class GrpcTexts
 {
     public const string Canceled = "context canceled";
     public const string DeadlineExceeded = "context deadline exceeded";

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Globalization;
 
 namespace KvStore.Grpc;
@@ -7,8 +6,7 @@ namespace KvStore.Grpc;
 /// The gRPC status for an answer without `grpc-status`, which comes from a proxy or another server that does not
 /// support gRPC.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class HttpStatusMapping
+internal static class HttpStatusMapping
 {
     /// <summary>The protocol's table "HTTP to gRPC Status Code Mapping".</summary>
     public static StatusCode FromHttpStatus(int httpStatus) =>

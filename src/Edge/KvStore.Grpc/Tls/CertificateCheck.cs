@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Security.Cryptography.X509Certificates;
 
 namespace KvStore.Grpc;
@@ -7,8 +6,7 @@ namespace KvStore.Grpc;
 /// Checks the other side's certificate, on listeners for clients and members and on all connections that we make. The
 /// results are those of Go's crypto/x509, so that people can reuse their certificates from etcd.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class CertificateCheck
+internal static class CertificateCheck
 {
     private const string ServerUsage = "1.3.6.1.5.5.7.3.1";
     private const string ClientUsage = "1.3.6.1.5.5.7.3.2";

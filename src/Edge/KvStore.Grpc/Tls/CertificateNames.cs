@@ -1,12 +1,10 @@
-using System.ComponentModel;
 using System.Formats.Asn1;
 using System.Security.Cryptography.X509Certificates;
 
 namespace KvStore.Grpc;
 
 /// <summary>Reads and checks the names in a certificate.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class CertificateNames
+internal static class CertificateNames
 {
     /// <summary>The last common name of the subject, as in Go's x509; null if there is none.</summary>
     public static string? CommonName(X509Certificate2 certificate)

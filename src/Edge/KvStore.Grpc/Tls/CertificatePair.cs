@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
@@ -9,8 +8,7 @@ namespace KvStore.Grpc;
 /// Loads our own certificate with its key and its intermediate certificates from PEM files. Invalid files are refused
 /// here, with Go's error texts where Go has one. Otherwise the member would start, but every handshake would fail.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class CertificatePair
+internal static class CertificatePair
 {
     private const string Rsa = "1.2.840.113549.1.1.1";
     private const string EllipticCurve = "1.2.840.10045.2.1";

@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
 namespace KvStore.Grpc;
 
 /// <summary>How a certificate is used. Its extended key usage must allow it.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum CertificateRole
+internal enum CertificateRole
 {
     Server,
     Client,

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Security.Cryptography.X509Certificates;
 
 namespace KvStore.Grpc;
@@ -8,8 +7,7 @@ namespace KvStore.Grpc;
 /// would build a chain, and download missing issuers from an address in an untrusted certificate.
 /// <see cref="CertificateCheck"/> makes the decision.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class HandshakePolicy
+internal static class HandshakePolicy
 {
     /// <summary>Creates a new policy for each handshake, because .NET adds the received certificates to it.</summary>
     public static X509ChainPolicy Create() =>

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Formats.Asn1;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
@@ -9,8 +8,7 @@ namespace KvStore.Grpc;
 /// Reads the certificates of a PEM file, in order, with all labels that etcd accepts. Other text and blocks are
 /// ignored, and any kind of line end is accepted.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class PemCertificates
+internal static class PemCertificates
 {
     /// <summary>The accepted PEM labels. Old tools write the second, `openssl x509 -trustout` the third.</summary>
     private static readonly string[] _labels = ["CERTIFICATE", "X509 CERTIFICATE", "TRUSTED CERTIFICATE"];

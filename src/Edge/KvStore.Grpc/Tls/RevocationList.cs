@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Formats.Asn1;
 using System.Numerics;
 using System.Security.Cryptography;
@@ -10,8 +9,7 @@ namespace KvStore.Grpc;
 /// The serial numbers in a certificate revocation list (RFC 5280, section 5.1). As in etcd, only the serial number
 /// decides. The list is the operator's own file and never downloaded, so its signature and dates are not checked.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class RevocationList
+internal sealed class RevocationList
 {
     private const string Label = "X509 CRL";
 

@@ -1,7 +1,4 @@
-using System.ComponentModel;
-
 namespace KvStore.Grpc;
 
 /// <summary>The paths of the PEM files. Null: not configured.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record TlsFiles(string? CertificateFile, string? KeyFile, string? CaFile, string? CrlFile);
+internal sealed record TlsFiles(string? CertificateFile, string? KeyFile, string? CaFile, string? CrlFile);

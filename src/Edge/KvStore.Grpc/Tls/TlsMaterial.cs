@@ -1,12 +1,10 @@
-using System.ComponentModel;
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 
 namespace KvStore.Grpc;
 
 /// <summary>The loaded certificates, CAs and revocation list. Immutable; replaced as a whole.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record TlsMaterial
+internal sealed record TlsMaterial
 {
     /// <summary>Our own certificate with its key; null when none is configured.</summary>
     public X509Certificate2? Certificate { get; init; }

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Security.Cryptography;
 
 namespace KvStore.Grpc;
@@ -10,8 +9,7 @@ namespace KvStore.Grpc;
 /// using the old ones. That happens when the key is replaced a moment after the certificate. Files that hang count as
 /// unreadable, and block no caller's thread. Thread-safe.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class TlsMaterialSource
+internal sealed class TlsMaterialSource
 {
     /// <summary>
     /// How long a handshake waits for the files before it uses the old certificates. Short, because health probes time

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.IO.Pipelines;
 
 namespace KvStore.Grpc;
@@ -6,8 +5,7 @@ namespace KvStore.Grpc;
 /// <summary>
 /// Joins the two pipes of a connection into the single stream that <see cref="System.Net.Security.SslStream"/> needs.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class TransportStream(IDuplexPipe transport) : Stream
+internal sealed class TransportStream(IDuplexPipe transport) : Stream
 {
     private readonly Stream _input = transport.Input.AsStream(leaveOpen: true);
     private readonly Stream _output = transport.Output.AsStream(leaveOpen: true);

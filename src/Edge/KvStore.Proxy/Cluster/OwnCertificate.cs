@@ -7,7 +7,7 @@ namespace KvStore.Proxy;
 /// The proxy's client certificate. Members treat its common name as a user, whose permissions every client without a
 /// token would get. Thread-safe.
 /// </summary>
-public sealed class OwnCertificate(TlsClientOptions? tls)
+internal sealed class OwnCertificate(TlsClientOptions? tls)
 {
     private readonly TlsMaterialSource? _files = tls?.CertificateFile is null
         ? null

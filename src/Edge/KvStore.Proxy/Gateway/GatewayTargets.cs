@@ -3,7 +3,7 @@ using KvStore.Grpc.Client;
 namespace KvStore.Proxy;
 
 /// <summary>An endpoint of a cluster, with the priority and weight of its SRV record (RFC 2782).</summary>
-public sealed record ProxyTarget(EndpointName Endpoint, int Priority = 0, int Weight = 0);
+internal sealed record ProxyTarget(EndpointName Endpoint, int Priority = 0, int Weight = 0);
 
 /// <summary>Chooses the endpoint for each connection, and remembers which ones failed. Thread-safe.</summary>
 internal sealed class GatewayTargets(IReadOnlyList<ProxyTarget> targets, TimeSpan retryDelay, TimeProvider time)

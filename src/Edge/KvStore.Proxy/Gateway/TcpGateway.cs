@@ -13,7 +13,7 @@ namespace KvStore.Proxy;
 /// Forwards each connection to one endpoint. It does not change the bytes, so TLS and users are between client and
 /// member.
 /// </summary>
-public sealed class TcpGateway(TcpGatewayOptions options)
+internal sealed class TcpGateway(TcpGatewayOptions options)
 {
     private const int BufferBytes = 32 * 1024;
 
@@ -221,7 +221,7 @@ public sealed class TcpGateway(TcpGatewayOptions options)
     private sealed record Connected(Socket Member, ProxyTarget Target, TimeSpan RoundTrip);
 }
 
-public sealed record TcpGatewayOptions
+internal sealed record TcpGatewayOptions
 {
     public required IReadOnlyList<ProxyTarget> Targets { get; init; }
 

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 
@@ -8,7 +7,6 @@ namespace KvStore.Primitives;
 /// Checks Core's invariants, in production too. A broken one makes the process's state untrustworthy, so only the
 /// composition root handles the exception: it stops the process.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public static class Check
 {
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
@@ -23,7 +21,6 @@ public static class Check
 }
 
 /// <summary>An invariant of the process is broken. Do not catch this to continue: the process stops.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class InvariantBrokenException : Exception
 {
     public InvariantBrokenException() { }

@@ -4,8 +4,7 @@ namespace KvStore.Primitives;
 /// A valid protobuf message, whose fields are read without generated code and without copies. If a field occurs twice,
 /// the last value counts. Each look-up walks the whole message, so the paths of requests use <see cref="Wire"/> itself.
 /// </summary>
-/// <remarks>EtcdFormat and Load each compile this file, to keep it out of the published package Primitives.</remarks>
-internal readonly ref struct WireMessage
+public readonly ref struct WireMessage
 {
     private readonly ReadOnlySpan<byte> _encoded;
 

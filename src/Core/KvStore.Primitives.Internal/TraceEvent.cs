@@ -1,12 +1,9 @@
-using System.ComponentModel;
-
 namespace KvStore.Primitives;
 
 /// <summary>
 /// An event in Core. Core does not log: these events feed the golden transcripts, the structured logs and the metrics.
 /// Each <see cref="TraceKind"/> documents the meaning of its numbers.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct TraceEvent(TraceKind Kind, ulong A = 0, ulong B = 0, ulong C = 0, string? Detail = null)
 {
     /// <summary>Bytes that belong to the event. Valid only while the event is emitted.</summary>
@@ -14,7 +11,6 @@ public readonly record struct TraceEvent(TraceKind Kind, ulong A = 0, ulong B = 
 }
 
 /// <summary>The kinds of events that Core emits, and the meaning of their numbers (A, B, C).</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public enum TraceKind
 {
     None = 0,

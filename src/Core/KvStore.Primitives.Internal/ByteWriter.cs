@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 
 namespace KvStore.Primitives;
 
@@ -7,7 +6,6 @@ namespace KvStore.Primitives;
 /// A growable buffer that is written at its end and keeps its array between uses. Not thread-safe. The written memory
 /// is valid until the next write, <see cref="Clear()"/> or <see cref="TruncateTo"/>.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class ByteWriter : IBufferWriter<byte>
 {
     /// <summary>

@@ -1,9 +1,6 @@
-using System.ComponentModel;
-
 namespace KvStore.Primitives;
 
 /// <summary>One entry of the raft log. Its data never changes.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct LogEntry(Term Term, LogIndex Index, LogEntryKind Kind, ReadOnlyMemory<byte> Data)
 {
     /// <summary>
@@ -18,11 +15,9 @@ public readonly record struct LogEntry(Term Term, LogIndex Index, LogEntryKind K
 /// The state that a member must have on disk before it answers: its term, its vote in that term, and the commit index
 /// that it knows (raft paper, figure 2).
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct HardState(Term Term, MemberId Vote, LogIndex Commit);
 
 /// <summary>The kind of data in a log entry. The numbers are on disk and on the wire.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public enum LogEntryKind : byte
 {
     /// <summary>

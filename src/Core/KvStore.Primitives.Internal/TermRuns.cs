@@ -4,8 +4,7 @@ namespace KvStore.Primitives;
 /// The term of each log index, stored as runs. The term changes only with a new leader, so a few pairs describe
 /// millions of entries.
 /// </summary>
-/// <remarks>Raft and the log each compile this file, to keep it out of the published package Primitives.</remarks>
-internal sealed class TermRuns
+public sealed class TermRuns
 {
     private readonly List<(LogIndex First, Term Term)> _runs = [];
 

@@ -1,12 +1,9 @@
-using System.ComponentModel;
-
 namespace KvStore.Primitives;
 
 /// <summary>
 /// A point on the monotonic clock of one process, in ticks of 100 ns from an arbitrary start. Core never reads a clock;
 /// its callers pass the time. Instants of different members cannot be compared, and none comes from the wall clock.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct Instant(long Ticks) : IComparable<Instant>
 {
     public int CompareTo(Instant other) => Ticks.CompareTo(other.Ticks);

@@ -1,12 +1,10 @@
-using System.ComponentModel;
 using Google.Protobuf.Reflection;
 
-namespace KvStore.Grpc;
+namespace KvStore.Grpc.Server;
 
 /// <summary>
 /// A gRPC method: the full name of its service, its own name and its shape. The path is the value of `:path`.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record RpcMethod(string Service, string Name, RpcShape Shape)
 {
     public string Path { get; } = $"/{Service}/{Name}";
@@ -24,22 +22,9 @@ public sealed record RpcMethod(string Service, string Name, RpcShape Shape)
                 (true, true) => RpcShape.Duplex,
             }
         );
-
-    /// <summary>
-    /// Splits a request path at its last slash. False if there is no slash after the first character.
-    /// </summary>
-    public static bool TrySplit(string path, out string service, out string method)
-    {
-        var name = path.StartsWith('/') ? path.AsSpan(1) : path;
-        var slash = name.LastIndexOf('/');
-        service = slash < 0 ? "" : name[..slash].ToString();
-        method = slash < 0 ? "" : name[(slash + 1)..].ToString();
-        return slash >= 0;
-    }
 }
 
 /// <summary>Whether the client and the server send one message or a stream.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public enum RpcShape
 {
     Unary,

@@ -1,9 +1,6 @@
-using System.ComponentModel;
-
 namespace KvStore.Primitives;
 
 /// <summary>How much a member is preferred as the leader. It never decides a vote or a commit (RAFT-22).</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public static class LeaderPriority
 {
     /// <summary>The member leads only if no other member can.</summary>

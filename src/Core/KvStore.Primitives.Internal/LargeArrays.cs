@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using System.Numerics;
 using System.Threading;
 
@@ -9,7 +8,6 @@ namespace KvStore.Primitives;
 /// A pool that holds large arrays only weakly, so the next full collection frees them. .NET's shared pool keeps dozens
 /// of each size for a minute, even while the heap runs out of memory; it serves only the small sizes here. Any thread.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class LargeArrays : ArrayPool<byte>
 {
     /// <summary>Smaller arrays are not worth a call of <see cref="Allocate"/>.</summary>
@@ -42,12 +40,6 @@ public sealed class LargeArrays : ArrayPool<byte>
     public static HeapLimit? Limit { get; set; }
 
     /// <summary>
-    /// Used without a <see cref="Limit"/>: frees memory after an array of this length could not be allocated. False if
-    /// it cannot help. KvStore does not set it; it stays because earlier releases have published it.
-    /// </summary>
-    public static Func<int, bool>? MakeRoom { get; set; }
-
-    /// <summary>
     /// Allocates an array that is not cleared and not pooled. At the heap limit, large arrays fail first, and the
     /// member's core threads cannot give up their work, so this retries after <see cref="HeapLimit.TryMakeRoom"/>.
     /// </summary>
@@ -63,7 +55,7 @@ public sealed class LargeArrays : ArrayPool<byte>
             }
             catch (OutOfMemoryException)
             {
-                if (attempt == AttemptsMax || (Limit?.TryMakeRoom(length, attempt) ?? MakeRoom?.Invoke(length)) != true)
+                if (attempt == AttemptsMax || Limit?.TryMakeRoom(length, attempt) != true)
                     throw;
             }
         }
@@ -122,5 +114,4 @@ public sealed class LargeArrays : ArrayPool<byte>
 /// <param name="KeptBytesMax">An empty buffer keeps no larger array.</param>
 /// <param name="BeforeAllocation">Gets a large array's length before its allocation.</param>
 /// <param name="TryMakeRoom">Gets a failed allocation's length and attempt number. False if it cannot help.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record HeapLimit(int KeptBytesMax, Action<int> BeforeAllocation, Func<int, int, bool> TryMakeRoom);

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Numerics;
 using System.Runtime.InteropServices;
 
@@ -8,7 +7,6 @@ namespace KvStore.Primitives;
 /// CRC-32C (Castagnoli, RFC 3720 appendix B.4), in hardware if available. One call's result can start the next, so that
 /// records can be chained.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public static class Crc32C
 {
     /// <summary>Continues <paramref name="crc"/> (zero at the start) over <paramref name="data"/>.</summary>

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Numerics;
 
 namespace KvStore.Primitives;
@@ -8,7 +7,6 @@ namespace KvStore.Primitives;
 /// gives the same numbers on every platform and version; the simulator relies on this. Not for secrets. One owner, one
 /// thread.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class Prng
 {
     private ulong _s0;

@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.ComponentModel;
 using System.Runtime.CompilerServices;
 
 namespace KvStore.Primitives;
@@ -8,7 +7,6 @@ namespace KvStore.Primitives;
 /// The protobuf wire format (varints, tags, length-delimited fields) on spans, for the few frequent messages that are
 /// copied instead of decoded. Reading invalid bytes never throws; it returns false.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public static class Wire
 {
     public const int VarintBytesMax = 10;

@@ -1,10 +1,8 @@
-using System.ComponentModel;
 using System.Globalization;
 
 namespace KvStore.Primitives;
 
 /// <summary>The identity of a cluster, fixed at bootstrap. Printed in lower-case hexadecimal, as etcd does.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct ClusterId(ulong Value)
 {
     public override string ToString() => Value.ToString("x", CultureInfo.InvariantCulture);
@@ -13,7 +11,6 @@ public readonly record struct ClusterId(ulong Value)
 /// <summary>
 /// The position of one change: the main revision of its transaction, and its position in that transaction, from 0.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct ItemRevision(Revision Main, long Sub) : IComparable<ItemRevision>
 {
     public int CompareTo(ItemRevision other)
@@ -34,24 +31,8 @@ public readonly record struct ItemRevision(Revision Main, long Sub) : IComparabl
 }
 
 /// <summary>
-/// The id of a lease. Zero means "no lease". An id that the server chooses is positive; a client may choose any other
-/// number.
-/// </summary>
-public readonly record struct LeaseId(long Value) : IComparable<LeaseId>
-{
-    public static readonly LeaseId None;
-
-    public bool IsNone => Value == 0;
-
-    public int CompareTo(LeaseId other) => Value.CompareTo(other.Value);
-
-    public override string ToString() => Value.ToString("x16", CultureInfo.InvariantCulture);
-}
-
-/// <summary>
 /// The position of an entry in the raft log. The first entry has index 1; zero means "before the log".
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct LogIndex(ulong Value) : IComparable<LogIndex>
 {
     public static readonly LogIndex Zero;
@@ -95,7 +76,6 @@ public readonly record struct LogIndex(ulong Value) : IComparable<LogIndex>
 }
 
 /// <summary>The id of a member. Zero means "no member". Printed in lower-case hexadecimal, as etcd does.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct MemberId(ulong Value) : IComparable<MemberId>
 {
     public static readonly MemberId None;
@@ -110,7 +90,6 @@ public readonly record struct MemberId(ulong Value) : IComparable<MemberId>
 /// <summary>
 /// Connects a command or a read to the call that waits for it on this member. Zero means that no call waits.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct RequestId(ulong Value)
 {
     public static readonly RequestId None;
@@ -120,31 +99,7 @@ public readonly record struct RequestId(ulong Value)
     public override string ToString() => Value.ToString("x", System.Globalization.CultureInfo.InvariantCulture);
 }
 
-/// <summary>
-/// A main revision of the key space; each transaction that changes something creates one. An empty store is at revision
-/// 1. Signed, because clients send signed numbers, and negative ones have a meaning in requests.
-/// </summary>
-public readonly record struct Revision(long Value) : IComparable<Revision>
-{
-    public static readonly Revision Zero;
-
-    public Revision Next => new(Value + 1);
-
-    public int CompareTo(Revision other) => Value.CompareTo(other.Value);
-
-    public static bool operator <(Revision left, Revision right) => left.Value < right.Value;
-
-    public static bool operator >(Revision left, Revision right) => left.Value > right.Value;
-
-    public static bool operator <=(Revision left, Revision right) => left.Value <= right.Value;
-
-    public static bool operator >=(Revision left, Revision right) => left.Value >= right.Value;
-
-    public override string ToString() => Value.ToString(CultureInfo.InvariantCulture);
-}
-
 /// <summary>A raft term: the logical clock of elections. On one member it never decreases.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct Term(ulong Value) : IComparable<Term>
 {
     public static readonly Term Zero;
