@@ -18,7 +18,6 @@ public sealed class SavedFileTests : IAsyncDisposable
         ["UTF-8 with a mark"] = static text => Marked(Encoding.UTF8, text),
         ["UTF-16"] = static text => Marked(Encoding.Unicode, text.ReplaceLineEndings("\r\n")),
         ["UTF-16, big-endian"] = static text => Marked(Encoding.BigEndianUnicode, text),
-        ["UTF-16 without a mark"] = Encoding.Unicode.GetBytes,
         ["CRLF"] = static text => Encoding.UTF8.GetBytes(text.ReplaceLineEndings("\r\n")),
         ["CR"] = static text => Encoding.UTF8.GetBytes(text.ReplaceLineEndings("\r")),
     };
@@ -69,8 +68,11 @@ public sealed class SavedFileTests : IAsyncDisposable
         foreach (var (editor, save) in _editors)
         {
             Read(save(old)).CurrentId.Should().Be(oldId, editor);
-            var rotated = Read([.. Encoding.ASCII.GetBytes(next), .. save(old)]);
-            (rotated.CurrentId, rotated.Has(oldId)).Should().Be((nextId, true), editor);
+            ArchiveKeys Rotated() => Read([.. Encoding.ASCII.GetBytes(next), .. save(old)]);
+            if (editor.StartsWith("UTF-16", StringComparison.Ordinal))
+                Invoking(Rotated).Should().Throw<FormatException>().WithMessage("*save them as text in UTF-8");
+            else
+                (Rotated().CurrentId, Rotated().Has(oldId)).Should().Be((nextId, true), editor);
         }
 
         Read(Encoding.Latin1.GetBytes(old)).CurrentId.Should().Be(oldId);
@@ -79,10 +81,6 @@ public sealed class SavedFileTests : IAsyncDisposable
                 .Should()
                 .Throw<FormatException>()
                 .WithMessage($"it {cause}; *");
-        Invoking(() => Read([.. Enumerable.Repeat((byte)0x99, 32)]))
-            .Should()
-            .Throw<FormatException>()
-            .WithMessage("*not as text; convert it*");
         Invoking(() => Read([0xFF, .. Encoding.ASCII.GetBytes(next[1..])]))
             .Should()
             .Throw<FormatException>()

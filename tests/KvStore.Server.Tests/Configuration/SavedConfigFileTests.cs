@@ -37,8 +37,6 @@ public sealed class SavedConfigFileTests : IDisposable
             [.. Encoding.Unicode.Preamble, .. Encoding.Unicode.GetBytes(text)],
         ["UTF-16, big end first"] = static text =>
             [.. Encoding.BigEndianUnicode.Preamble, .. Encoding.BigEndianUnicode.GetBytes(text)],
-        ["UTF-16 without a mark"] = static text => Encoding.Unicode.GetBytes(text),
-        ["UTF-16 without a mark, big end first"] = static text => Encoding.BigEndianUnicode.GetBytes(text),
         ["UTF-32"] = static text => [.. Encoding.UTF32.Preamble, .. Encoding.UTF32.GetBytes(text)],
         ["a comment in Latin-1"] = static text =>
             [
@@ -256,6 +254,7 @@ public sealed class SavedConfigFileTests : IDisposable
             12,
             "expected keys and values in indented lines below it"
         ),
+        ["UTF-16 without a mark"] = (Encoding.Unicode.GetBytes, 1, "not text in UTF-8"),
         ["zeros at the end, after a crash"] = (static text => Utf8(text + "\0\0\0"), 16, "a zero byte"),
         ["a quotation mark that stays open"] = (Replaced("m1", "\"m1"), 2, "double-quoted scalar"),
         ["a bracket that stays open"] = (

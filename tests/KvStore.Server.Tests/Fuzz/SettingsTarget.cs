@@ -76,7 +76,7 @@ public sealed class SettingsTarget : FuzzTarget, IDisposable
                 "config" => ReadConfig(Saved(content)),
                 "audit" => AuditPolicyFile.Read(Saved(content)) is not null,
                 "variables" => ReadVariables(new EnvironmentFile(Encoding.UTF8.GetString(content))),
-                "keys" => Accepts(() => ArchiveKeys.Parse(SavedFiles.Decode(content))),
+                "keys" => Accepts(() => ArchiveKeys.Parse(ArchiveKeyFile.Read(Saved(content), File.OpenRead))),
                 _ => false,
             };
         }

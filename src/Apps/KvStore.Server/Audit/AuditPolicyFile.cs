@@ -44,7 +44,7 @@ internal sealed class AuditPolicyFile(string path)
         if (text.IndexOf('\0', StringComparison.Ordinal) is >= 0 and var zero)
             throw Refusal(
                 text.AsSpan(0, zero).Count('\n') + 1,
-                "a zero byte: the file is damaged or is not a text file"
+                "a zero byte: the file is damaged, or is not text in UTF-8"
             );
         try
         {

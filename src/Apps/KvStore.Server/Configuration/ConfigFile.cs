@@ -69,7 +69,7 @@ internal sealed class ConfigFile
         if (text.IndexOf('\0', StringComparison.Ordinal) is >= 0 and var zero)
             throw Refusal(
                 text[..zero].ReplaceLineEndings("\n").Split('\n').Length,
-                "a zero byte: the file is damaged or is not a text file"
+                "a zero byte: the file is damaged, or is not text in UTF-8"
             );
         try
         {

@@ -4,8 +4,8 @@ using KvStore.Platform.Linux;
 namespace KvStore.Server;
 
 /// <summary>
-/// The text of a configuration file, from UTF-8, UTF-16 or UTF-32 (YAML 1.2, chapter 5.2). A byte of any other encoding
-/// becomes U+FFFD, which is allowed only in comments (<see cref="OddCharacters"/>).
+/// The text of a configuration file. An invalid byte becomes U+FFFD, which is allowed only in comments
+/// (<see cref="OddCharacters"/>).
 /// </summary>
 internal static class ConfigFileText
 {
@@ -17,7 +17,12 @@ internal static class ConfigFileText
     {
         try
         {
-            return SavedFiles.Decode(ReadBytes(path, flag));
+            using var file = GivenFiles.OpenRead(path);
+            return SavedFiles.ReadText(file, BytesMax);
+        }
+        catch (InvalidDataException unfit)
+        {
+            throw new ConfigurationException($"{flag}: {path} {unfit.Message}") { NamesFileFlag = true };
         }
         catch (Exception missing) when (missing is FileNotFoundException or DirectoryNotFoundException)
         {
@@ -27,19 +32,5 @@ internal static class ConfigFileText
         {
             throw new ConfigurationException($"open {path}: {unreadable.Message}");
         }
-    }
-
-    /// <summary>Reads without asking for the length, because the file may be an endless device.</summary>
-    private static byte[] ReadBytes(string path, string flag)
-    {
-        using var file = GivenFiles.OpenRead(path);
-        var bytes = new byte[BytesMax + 1];
-        var length = file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
-        return length <= BytesMax
-            ? bytes[..length]
-            : throw new ConfigurationException($"{flag}: {path} is larger than {BytesMax} bytes")
-            {
-                NamesFileFlag = true,
-            };
     }
 }

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Security.Cryptography;
-using System.Text;
 using KvStore.Grpc;
 
 namespace KvStore.Api;
@@ -156,11 +155,7 @@ public sealed class JwtKey : IDisposable
     /// </summary>
     private static string KeyText(byte[] pem)
     {
-        using var reader = new StreamReader(
-            new MemoryStream(pem),
-            Encoding.UTF8,
-            detectEncodingFromByteOrderMarks: true
-        );
+        using var reader = new StreamReader(new MemoryStream(pem));
         var text = reader.ReadToEnd();
         return
             !text.Contains(" KEY-----", StringComparison.Ordinal)

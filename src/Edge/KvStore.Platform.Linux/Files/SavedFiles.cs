@@ -1,26 +1,34 @@
-using System.Text;
-
 namespace KvStore.Platform.Linux;
 
-/// <summary>Recognises the encodings and containers in which editors, mail and other tools deliver a file.</summary>
+/// <summary>Reads a file as editors, mail and other tools deliver it.</summary>
 public static class SavedFiles
 {
     private const int TarMagicAt = 257;
 
     /// <summary>
-    /// Text from UTF-8, UTF-16 or UTF-32, without its byte-order mark. A byte of any other encoding becomes U+FFFD.
-    /// Without a mark, zero bytes show the encoding, because the first character is ASCII.
+    /// Reads a user's text file. It is UTF-8, unless a byte-order mark names another encoding. An invalid byte becomes
+    /// U+FFFD.
     /// </summary>
-    public static string Decode(byte[] bytes)
+    /// <exception cref="InvalidDataException">
+    /// The file is too large, or packed. The message says so in words that follow the file's name.
+    /// </exception>
+    public static string ReadText(Stream file, int bytesMax)
     {
-        var unmarked = bytes switch
-        {
-            [0, not 0, ..] => Encoding.BigEndianUnicode,
-            [not 0, 0, ..] => Encoding.Unicode,
-            _ => Encoding.UTF8,
-        };
-        using var reader = new StreamReader(new MemoryStream(bytes), unmarked, detectEncodingFromByteOrderMarks: true);
+        using var reader = new StreamReader(new MemoryStream(ReadBytes(file, bytesMax)));
         return reader.ReadToEnd();
+    }
+
+    /// <inheritdoc cref="ReadText" path="/exception"/>
+    internal static byte[] ReadBytes(Stream file, int bytesMax)
+    {
+        // Pipes and devices have no length, so their buffer gets the maximum size.
+        var bytes = new byte[file.CanSeek && file.Length > 0 ? Math.Min(file.Length, bytesMax) + 1 : bytesMax + 1];
+        var length = file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
+        if (length > bytesMax)
+            throw new InvalidDataException(FormattableString.Invariant($"is larger than {bytesMax} bytes"));
+        return PackingOf(bytes.AsSpan(0, length)) is { } packing
+            ? throw new InvalidDataException(packing)
+            : bytes[..length];
     }
 
     /// <summary>

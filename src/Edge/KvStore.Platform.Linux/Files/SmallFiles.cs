@@ -24,33 +24,27 @@ public static class SmallFiles
     /// </summary>
     public static string ReadText(string path, int bytesMax)
     {
-        var bytes = ReadBytes(path, bytesMax);
+        var bytes = Read(path, file => SavedFiles.ReadBytes(file, bytesMax));
+        if (bytes is [0xFF, 0xFE, ..] or [0xFE, 0xFF, ..])
+            throw new IOException($"{path} is in UTF-16; save it as UTF-8");
         return Utf8.IsValid(bytes) && !bytes.AsSpan().Contains((byte)0)
             ? _strict.GetString(bytes)
-            : throw NotText(path, bytes);
+            : throw NotText(path);
     }
 
     /// <summary>
-    /// Like <see cref="ReadText"/>, but also accepts UTF-16 and drops a byte order mark. For files that users copy
-    /// around and only our programs read.
+    /// Like <see cref="ReadText"/>, but follows and drops a byte order mark. For files that users copy around and only
+    /// our programs read.
     /// </summary>
     public static string ReadSavedText(string path, int bytesMax)
     {
-        var bytes = ReadBytes(path, bytesMax);
-        var text = SavedFiles.Decode(bytes);
-        return SavedFiles.PackingOf(bytes) is null && !text.AsSpan().ContainsAny('\0', '\uFFFD')
-            ? text
-            : throw NotText(path, bytes);
+        var text = Read(path, file => SavedFiles.ReadText(file, bytesMax));
+        return text.AsSpan().ContainsAny('\0', '\uFFFD') ? throw NotText(path) : text;
     }
 
-    private static IOException NotText(string path, byte[] bytes)
-    {
-        var isUtf16 = bytes is [0xFF, 0xFE, ..] or [0xFE, 0xFF, ..];
-        var otherwise = isUtf16 ? "is in UTF-16; save it as UTF-8" : "is damaged, or is not text in UTF-8";
-        return new IOException($"{path} " + (SavedFiles.PackingOf(bytes) ?? otherwise));
-    }
+    private static IOException NotText(string path) => new($"{path} is damaged, or is not text in UTF-8");
 
-    private static byte[] ReadBytes(string path, int bytesMax)
+    private static T Read<T>(string path, Func<Stream, T> read)
     {
         try
         {
@@ -60,14 +54,11 @@ public static class SmallFiles
                 FileAccess.Read,
                 FileShare.ReadWrite | FileShare.Delete
             );
-            // Pipes and devices have no length, so their buffer gets the maximum size.
-            var bytes = new byte[file.CanSeek && file.Length > 0 ? Math.Min(file.Length, bytesMax) + 1 : bytesMax + 1];
-            var length = file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
-            return length <= bytesMax
-                ? bytes[..length]
-                : throw new IOException(
-                    FormattableString.Invariant($"{path} is longer than {bytesMax} bytes; check the file's name")
-                );
+            return read(file);
+        }
+        catch (InvalidDataException unfit)
+        {
+            throw new IOException($"{path} {unfit.Message}", unfit);
         }
         catch (Exception missing)
             when (missing is FileNotFoundException or DirectoryNotFoundException or ArgumentException)
