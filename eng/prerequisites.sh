@@ -249,17 +249,18 @@ need_etcd3_package() {
     die "the Node.js package etcd3 could not be installed"
 }
 
-# Builds the server of release 0.2.1812 from this clone's history, unless KVSTORE_EARLIER_DIR has another server.
+# Builds the server of release 0.2.2174 from this clone's history, unless KVSTORE_EARLIER_DIR has another server.
 need_earlier_release() {
-  local commit=b39408a8 source="$CACHE/earlier.source" log="$CACHE/earlier.log"
-  [ -z "${KVSTORE_EARLIER_DIR:-}" ] && [ ! -x "$CACHE/earlier/kvstore" ] || return 0
+  local commit=05c106c5 source="$CACHE/earlier.source" log="$CACHE/earlier.log"
+  [ -z "${KVSTORE_EARLIER_DIR:-}" ] && [ ! -e "$CACHE/earlier/$commit" ] || return 0
   say "building the earlier release"
-  rm -rf "$source"
+  rm -rf "$source" "$CACHE/earlier"
   git clone -q --no-checkout . "$source" && git -C "$source" checkout -q "$commit" ||
     die "this clone lacks the commit $commit; set KVSTORE_EARLIER_DIR to the folder of an earlier kvstore"
   sdk build "$source/src/Apps/KvStore.Server" -p:RunAnalyzers=false >"$log" 2>&1 ||
     die "the earlier release could not be built; .cache/earlier.log says why"
   mv -T "$source/src/Apps/KvStore.Server/bin/$CONFIGURATION/net10.0" "$CACHE/earlier"
+  touch "$CACHE/earlier/$commit"
   rm -rf "$source"
 }
 

@@ -73,7 +73,7 @@ spec:
             - {name: ETCD_PEER_KEY_FILE, value: /certs/server/tls.key}
             - {name: ETCD_PEER_CLIENT_CERT_AUTH, value: "true"}
             - {name: ETCD_PEER_TRUSTED_CA_FILE, value: /certs/server/ca.crt}
-            # The container's memory limit, in bytes. A member also finds it by itself; older releases need to be told.
+            # The container's memory limit, in bytes. A member also finds it by itself, unless a sandbox hides the cgroup.
             - {name: ETCD_MEMORY_BYTES, valueFrom: {resourceFieldRef: {resource: limits.memory}}}
             - name: ETCD_REPAIR_ADVICE
               value: >-

@@ -215,12 +215,11 @@ class PlanTests(unittest.TestCase):
         self.refuses("the members have 2", membership.plan_add, host(1, version="2"), bare(2), members=[1], kvstore_new="m2")
         self.assertEqual(self.plan(membership.plan_add, host(1, restored=["key"]), bare(2), members=[1], kvstore_new="m2")["restored"], ["key"])
 
-    def test_new_member_gets_only_the_inventory_settings_if_kvctl_would_copy_others(self):
-        for text, expected in (("--own-settings", True), ("--replace", False)):
-            site = StandIn(self.folder, [host(1)], kvstore_plan={"endpoints": ["https://h1:2379"]})
-            with mock.patch.object(membership, "Cluster"), mock.patch.object(site, "kvctl", side_effect=[text, "changed: yes\n"]) as kvctl:
-                membership.add(site)
-            self.assertEqual("--own-settings" in kvctl.call_args.args, expected)
+    def test_new_member_gets_only_the_inventory_settings(self):
+        site = StandIn(self.folder, [host(1)], kvstore_plan={"endpoints": ["https://h1:2379"]})
+        with mock.patch.object(membership, "Cluster"), mock.patch.object(site, "kvctl", return_value="changed: yes\n") as kvctl:
+            membership.add(site)
+        self.assertIn("--own-settings", kvctl.call_args.args)
 
     def test_restore_passes_on_the_revision_that_clients_saw(self):
         site = StandIn(self.folder, [host(1)], kvstore_backup="a.db", kvstore_above=1798761600000000)

@@ -15,10 +15,7 @@ internal static class Completer
     /// <summary>The hidden command that lists completions without descriptions.</summary>
     public const string BareWord = "__completeNoDesc";
 
-    /// <summary>
-    /// The exit code that tells the shell to offer no files. Scripts saved from older releases ignore the exit code,
-    /// but would offer an additional line of output.
-    /// </summary>
+    /// <summary>The exit code that tells the shell to offer no files.</summary>
     private const ExitCode NoFiles = ExitCode.BadFeature;
 
     /// <summary>
@@ -27,7 +24,7 @@ internal static class Completer
     /// </summary>
     public static async Task<ExitCode> RunAsync(List<string> words, CtlEnvironment environment)
     {
-        var whole = Rejoined(words[1..]);
+        var whole = words[1..];
         var (candidates, allowsFiles) = await CompleteAsync(
             [.. whole.SkipLast(1)],
             whole.LastOrDefault(""),
@@ -94,18 +91,6 @@ internal static class Completer
                 && item.Label.Length != 2
             )
             .Select(static item => $"{item.Label}\t{item.Detail}");
-
-    /// <summary>
-    /// Removes "=" words: "--order", "=", "A" becomes "--order", "A". Bash scripts saved from older releases split
-    /// words at the equals sign.
-    /// </summary>
-    private static List<string> Rejoined(List<string> words)
-    {
-        var whole = words.Where((word, at) => word != "=" || at == 0).ToList();
-        if (words.Count > 1 && words[^1] == "=")
-            whole.Add("");
-        return whole;
-    }
 
     private sealed record Completions(IEnumerable<string> Candidates, bool AllowsFiles);
 }

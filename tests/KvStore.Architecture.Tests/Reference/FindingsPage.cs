@@ -154,7 +154,7 @@ internal static class FindingsPage
         [Ailment.SettingsDiffer] = (
             Warning,
             $"The members, except read replicas, differ in one of these: {SharedFlags()}. Paths of files may differ. "
-                + "etcd and earlier releases show only their quota and whether they have an archive, as all members do to a user without the role root."
+                + "etcd shows only its quota. To a user without the role root, members show only their quota and whether they have an archive."
         ),
         [Ailment.TokensRefused] = (
             Warning,

@@ -12,9 +12,8 @@ public sealed class CompletionTests
     [InlineData("--prefix|--prev-kv", "del", "a", "--pre")]
     [InlineData("--endpoints", "--endp")]
     [InlineData("json", "get", "-w", "j")]
-    [InlineData("json", "get", "--write-out", "=", "j")]
     [InlineData("--write-out=json", "get", "--write-out=j")]
-    [InlineData("s|m|l|xl", "check", "perf", "--load", "=")]
+    [InlineData("s|m|l|xl", "check", "perf", "--load", "")]
     [InlineData("list", "--endpoints", "127.0.0.1:1", "mem", "li")]
     [InlineData("", "watch", "k", "--", "")]
     [InlineData("NoTls", "doctor", "--ignore", "NoT")]
@@ -38,7 +37,7 @@ public sealed class CompletionTests
     [Theory]
     [InlineData("snapshot restore --da", "--data-dir")]
     [InlineData("make-m", "make-mirror")]
-    [InlineData("get --order = D", "DESCEND")]
+    [InlineData("get --order D", "DESCEND")]
     public async Task Bash_WithTheScript_CompletesCommandAndFlag(string typed, string expected)
     {
         using var folder = new TestFolder();

@@ -62,7 +62,7 @@ public sealed class DoctorSettingsTests : IDisposable
 
     [Theory]
     [InlineData("etcd", "etcd does not report them")]
-    [InlineData("KvStore", "not root, or an earlier release")]
+    [InlineData("KvStore", "not root")]
     public async Task Quota_IsCompared_EvenIfNoSettingsAreReported(string product, string why)
     {
         using var cluster = await ProcessCluster.StartAsync(
@@ -104,7 +104,7 @@ public sealed class DoctorSettingsTests : IDisposable
                     Effect = byDefault,
                 },
             ];
-            return new(member, settings, IsComplete: true);
+            return new(member, settings);
         }
 
         static IEnumerable<string> Differences(StatusResponse ofEarlier) =>

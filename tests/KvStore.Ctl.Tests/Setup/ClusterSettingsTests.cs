@@ -1,8 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
 using KvStore.Platform.Linux;
-using KvStore.Protocol.Archives;
-using KvStore.Protocol.Etcd;
 using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
@@ -123,32 +121,6 @@ public sealed class ClusterSettingsTests : IDisposable
             () => replacing.Output.EndsWith("\"existing\"\nETCD_MAX_TXN_OPS=\"500\"\n", StringComparison.Ordinal),
             Timeouts.Longer
         );
-    }
-
-    [Fact]
-    public async Task Add_ToMembersOfAnEarlierRelease_TakesTheQuota_AndStopsForAnUnknownArchive()
-    {
-        await _machine.InFolderAsync("cluster", "create", _machine.Address("a"));
-        var status = new StatusResponse { Archive = new ArchiveStatus() };
-        var running = new RunningSettings([SettingsReport.Of("a", status, quotaBytes: 8000)], silent: []);
-        var run = new CtlRun();
-        var call = run.Parse("cluster", "add", "--dir", _machine.Cluster);
-        string? Follow()
-        {
-            using var folder = new ClusterFolder(call);
-            FolderSettings.Follow(folder, ClusterRecord.Read(folder)!, running);
-            return folder.Read("settings.env");
-        }
-
-        FluentActions
-            .Invoking(Follow)
-            .Should()
-            .Throw<CtlException>()
-            .WithMessage($"*{Archive} is set to an unknown value on a; settings.env lacks it*");
-        await File.WriteAllTextAsync(FolderFile, $"{Archive}=file:///archive\n{Retention}=1h\n");
-        Follow().Should().Be($"{Archive}=file:///archive\n{Retention}=1h\n{Quota}=8000\n");
-        running.Warn(call);
-        run.Errors.Should().ContainAll("an earlier release", "key file and credentials");
     }
 
     [Fact]

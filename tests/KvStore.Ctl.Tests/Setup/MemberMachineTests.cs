@@ -177,29 +177,6 @@ public sealed class MemberMachineTests : IDisposable
         whole.ExitCode.Should().Be(1, "the whole check still finds the damage");
     }
 
-    [Fact]
-    public async Task Configure_WithAServerOfAnEarlierRelease_GivesItOnlyFlagsThatItKnows()
-    {
-        var server = _machine.PathOf("kvstore");
-        await File.WriteAllTextAsync(
-            server,
-            """
-            #!/bin/sh
-            case "$*" in
-              'check --help') echo '  kvstore check [--env-file FILE] [--user NAME] [flags]' ;;
-              *--settings-only*) echo 'error: flag provided but not defined: -settings-only'; exit 1 ;;
-              *) echo 'ok: checked' ;;
-            esac
-            """
-        );
-        await _machine.ShellAsync("chmod +x kvstore");
-
-        new ServerCheck(server, CancellationToken.None)
-            .Run("kvstore.env", user: null)
-            .Should()
-            .Be((true, "ok: checked\n"));
-    }
-
     public void Dispose() => _machine.Dispose();
 
     private Task<string> CreateAsync()

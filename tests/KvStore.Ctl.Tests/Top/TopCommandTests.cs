@@ -176,8 +176,7 @@ public sealed class TopCommandTests(OneMember member)
 
         (await run.RunAsync(["--endpoints", etcd.Endpoint, .. _patient, "top"])).Should().Be(4);
 
-        run.Errors.Should()
-            .Be("Error: the server does not support top: it is etcd, a gRPC proxy or an older KvStore\n");
+        run.Errors.Should().Be("Error: the server does not support top: it is etcd or a gRPC proxy\n");
     }
 
     [Theory]

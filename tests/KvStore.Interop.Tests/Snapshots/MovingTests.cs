@@ -99,13 +99,7 @@ public sealed class MovingTests
             )
         )
             .Should()
-            .Be(
-                new ProcessResult(
-                    1,
-                    "",
-                    "Error: this server does not support limits: it is etcd, or an older release of KvStore\n"
-                )
-            );
+            .Be(new ProcessResult(1, "", "Error: this server does not support limits: it is etcd\n"));
     }
 
     /// <summary>etcdctl 3.4 saves the snapshot, and kvctl restores it for each member with a revision bump.</summary>

@@ -19,10 +19,7 @@ public sealed class EtcdLineTests
         _logger
             .Lines.Select(static line => line.Text)
             .Should()
-            .Equal(
-                "Warning: stepped down to follower since quorum is not active term=7",
-                "Warning: stepped down: no answer from a majority for one election timeout term=7"
-            );
+            .Equal("Warning: stepped down to follower since quorum is not active term=7");
     }
 
     [Fact]

@@ -17,7 +17,7 @@ from typing import Any, Mapping
 
 from . import environment, package
 from .service import Service
-from .system import Failure, attempt, read_text, run, wait, write
+from .system import Failure, read_text, run, wait, write
 
 STATE = Path("/var/lib/kvstore-ansible")
 SETTINGS = Path("/etc/kvstore/kvstore.env")
@@ -148,20 +148,12 @@ def write_settings(text: str) -> None:
     write(SETTINGS, text, status.st_mode & 0o640, status.st_gid)
 
 
-def can_check(server: Path = SERVER) -> bool:
-    """For a release without `kvstore check`, only the start shows a wrong setting."""
-    return "kvstore check" in attempt(server, "--help").stdout
-
-
 def check_settings(text: str, server: Path = SERVER) -> str:
-    """Returns the warnings, or fails if this program would refuse the settings. Only an earlier release also reads the store."""
-    if not can_check(server):
-        return ""
-    scope = ["--settings-only"] if "--settings-only" in attempt(server, "check", "--help").stdout else []
+    """Returns the warnings, or fails if this program would refuse the settings."""
     draft = STATE / "kvstore.env"
     write(draft, text)
     try:
-        return run(server, "check", *scope, "--user", service().user, "--env-file", draft)
+        return run(server, "check", "--settings-only", "--user", service().user, "--env-file", draft)
     finally:
         draft.unlink()
 

@@ -62,8 +62,7 @@ def adopt(request: Request) -> bool:
     text = environment.with_settings("# The flags that etcd had.\n" + environment.render(flags), request.settings)
     logs = [os.path.dirname(output) for output in flags.get("ETCD_LOG_OUTPUTS", "").split(",") if output.startswith("/")]
     drop_in = _drop_in_for(etcd, writable=[*directories.values(), *logs])
-    if member.can_check():
-        trial.run_as(member.service(), f"{SERVER} check", text, {DROP_IN.name: drop_in}, request.timeout)
+    trial.run_as(member.service(), f"{SERVER} check", text, {DROP_IN.name: drop_in}, request.timeout)
 
     write(UNFINISHED["takeover"], "")
     DROP_IN.parent.mkdir(exist_ok=True)

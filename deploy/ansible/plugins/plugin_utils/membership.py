@@ -116,10 +116,8 @@ def _plan_in_place(site: Site, cluster: Cluster, host: Host) -> dict[str, Any]:
 
 def add(site: Site) -> None:
     host, replaces = site.current, site.plan.get("replaces")
-    flags = [site.days, PATIENCE, *([f"--replace={replaces}"] if replaces else [])]
-    # The inventory gives the settings. A copy of the running members' would outlive its line there. An earlier kvctl makes no copy.
-    if "--own-settings" in site.kvctl("cluster", "add", "--help"):
-        flags.append("--own-settings")
+    # The inventory gives the settings. A copy of the running members' would outlive its line there.
+    flags = [site.days, PATIENCE, "--own-settings", *([f"--replace={replaces}"] if replaces else [])]
     site.change_folder("cluster", "add", *flags, "--", f"{host.name}={host.address}", endpoints=Cluster(site, _endpoints(site)).endpoints)
 
 

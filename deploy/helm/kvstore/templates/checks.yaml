@@ -115,14 +115,6 @@
 {{- fail (printf "an earlier rollback has left a partition, which Kubernetes refuses beside manualRestarts. With Helm 4, add --force-conflicts to this upgrade. First run: kubectl -n %s patch statefulset %s --patch 'spec: {updateStrategy: {rollingUpdate: null}}'" $namespace $name) -}}
 {{- end -}}
 
-{{- /* The rule of an earlier chart's running pod keeps all new pods off its node, and Kubernetes replaces that pod only once they are ready. */ -}}
-{{- $isApart := eq (dig "metadata" "annotations" "kvstore/nodes" "" $set) "own" -}}
-{{- $hasServed := or $record (dig "status" "readyReplicas" 0 $set) -}}
-{{- $sharesNodes := eq (include "kvstore.nodeRule" .) "shared" -}}
-{{- if and $isApart (not (contains "kvstore/shares-node" (toJson $set.spec))) (not $hasServed) $sharesNodes -}}
-{{- fail (printf "the pods of the first installation wait for a node each, and an upgrade cannot replace them. Run this, which keeps the volumes, and install again: helm -n %s uninstall %s --wait" $namespace .Release.Name) -}}
-{{- end -}}
-
 {{- with dig "metadata" "annotations" "kvstore/storage" "" $set -}}
 {{- if ne . (include "kvstore.storage" $) -}}
 {{- fail (printf "the volumes are %s, and an upgrade cannot change that. See 'Larger volumes' in the manual's page operate/kubernetes.md" .) -}}

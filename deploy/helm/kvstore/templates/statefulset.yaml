@@ -81,7 +81,7 @@ spec:
             - name: ETCD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             {{- include "kvstore.memberFlags" . | nindent 12 }}
-            # The container's memory limit, in bytes. A member also finds it by itself; older releases need to be told.
+            # The container's memory limit, in bytes. A member also finds it by itself, unless a sandbox hides the cgroup.
             - {name: ETCD_MEMORY_BYTES, valueFrom: {resourceFieldRef: {resource: limits.memory}}}
             {{- if not .Values.plainManifests }}
             - {name: ETCD_MACHINE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}

@@ -113,9 +113,7 @@ internal static class LimitCommands
         }
         catch (GrpcException unknown) when (unknown.Code == StatusCode.Unimplemented)
         {
-            throw CtlException.Failure(
-                "this server does not support limits: it is etcd, or an older release of KvStore"
-            );
+            throw CtlException.Failure("this server does not support limits: it is etcd");
         }
         catch (GrpcException refused) when (refused.Status.Message.StartsWith("kvstore: ", StringComparison.Ordinal))
         {

@@ -123,9 +123,7 @@ internal static class MemberCommands
         {
             throw new CtlException(
                 ExitCode.BadFeature,
-                GoText.Of(
-                    $"{unknown.Endpoint} does not know read replicas: it is etcd or an older KvStore; upgrade all members first"
-                )
+                GoText.Of($"{unknown.Endpoint} does not know read replicas: it is etcd")
             );
         }
     }

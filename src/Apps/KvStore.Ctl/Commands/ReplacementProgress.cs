@@ -54,7 +54,7 @@ internal sealed class ReplacementProgress(TextWriter errors, bool hasTerminal, T
 
     /// <summary>
     /// Describes the replacement's progress in one short line. `behind` is the leader's report on the new member's
-    /// catching up; a leader of an older release sends none. A member publishes its name only when it has caught up.
+    /// catching up, if it has one. A member publishes its name only when it has caught up.
     /// </summary>
     private static string Text(ReplacementState state, CatchUpReport? behind) =>
         state.Joining switch

@@ -133,7 +133,7 @@ internal static class WholeFile
         return new FileStream(path, created);
     }
 
-    /// <summary>Scripts, etcdctl and older releases ignore the lock, and some file systems have none.</summary>
+    /// <summary>Scripts and etcdctl ignore the lock, and some file systems have none.</summary>
     private static bool IsStillAt(SafeFileHandle file, string path) =>
         !OperatingSystem.IsLinux() || OutputFiles.IsAt(file, Path.GetFullPath(path));
 }

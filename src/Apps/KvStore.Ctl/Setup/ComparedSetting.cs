@@ -62,7 +62,7 @@ internal sealed class ComparedSetting
     public bool HasSpelling(string written) =>
         IsHidden(Common) || _values.Exists(value => value.Setting.Value == written);
 
-    /// <summary>An earlier release says that it has an archive, but not the archive's URL.</summary>
+    /// <summary>A member tells every user that it has an archive, but only root the archive's URL.</summary>
     private static bool IsHidden(SharedSetting setting) => setting is { IsSet: true, Value: "" };
 
     private static string Shown(SharedSetting setting) =>

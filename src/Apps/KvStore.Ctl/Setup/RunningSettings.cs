@@ -15,12 +15,11 @@ internal sealed class RunningSettings
     /// </summary>
     private static readonly TimeSpan _stragglerTimeout = TimeSpan.FromSeconds(5);
 
-    private readonly List<SettingsReport> _reports;
     private readonly List<string> _silent;
 
     public RunningSettings(List<SettingsReport> reports, List<string> silent)
     {
-        (_reports, _silent) = (reports, silent);
+        _silent = silent;
         All = ComparedSetting.Of(reports);
     }
 
@@ -70,11 +69,6 @@ internal sealed class RunningSettings
     {
         if (_silent.Count > 0)
             Write($"{string.Join(", ", _silent)} did not answer; only the other members' settings were compared");
-        if (!_reports.Exists(static report => report.IsComplete))
-            Write(
-                "the members run an earlier release, which reports only the quota and whether there is an archive; "
-                    + "give the new member their other settings yourself, and the archive's key file and credentials"
-            );
         foreach (var setting in All.Where(static setting => setting.Differs))
             Write(setting.Text);
         foreach (var setting in All.Where(static setting => setting.Common.Needs.Length > 0))

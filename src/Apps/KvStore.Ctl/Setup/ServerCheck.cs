@@ -10,8 +10,6 @@ internal sealed partial class ServerCheck(string program, CancellationToken stop
 {
     public const string Unrecognized = "warning: unrecognized environment variable ";
 
-    private const string SettingsOnly = "--settings-only";
-
     /// <summary>
     /// Finds the kvstore program, or null. Prefers the one beside kvctl, which is of the same release.
     /// </summary>
@@ -33,11 +31,8 @@ internal sealed partial class ServerCheck(string program, CancellationToken stop
 
     public (bool IsValid, string Output) Run(string settings, string? user)
     {
-        // An earlier release of the server refuses this flag, and can only check the data too.
-        var hasFlag = Check(["--help"]).Output.Contains(SettingsOnly, StringComparison.Ordinal);
-        string[] scope = hasFlag ? [SettingsOnly] : [];
         string[] become = user is null ? [] : ["--user", user];
-        return Check(["--env-file", settings, .. scope, .. become]);
+        return Check(["--env-file", settings, "--settings-only", .. become]);
     }
 
     /// <summary>

@@ -7,10 +7,10 @@ namespace KvStore.Ctl;
 
 /// <summary>
 /// What one member reports of the settings that all members need alike. The server has the list of these settings.
-/// `IsComplete` is false for etcd, for earlier releases and for a user other than root. The report then has only what
-/// every status shows: the quota, and whether there is an archive.
+/// For etcd and for a user other than root, the report has only what every status shows: the quota, and
+/// whether there is an archive.
 /// </summary>
-internal sealed record SettingsReport(string Member, IReadOnlyList<SharedSetting> Settings, bool IsComplete)
+internal sealed record SettingsReport(string Member, IReadOnlyList<SharedSetting> Settings)
 {
     public const string ArchiveVariable = "ETCD_ARCHIVE_URL";
 
@@ -22,14 +22,14 @@ internal sealed record SettingsReport(string Member, IReadOnlyList<SharedSetting
     public static SettingsReport Of(string member, StatusResponse status, long quotaBytes)
     {
         if (status.SharedSettings.Count > 0)
-            return new(member, status.SharedSettings, IsComplete: true);
+            return new(member, status.SharedSettings);
         var archive = new SharedSetting
         {
             Variable = ArchiveVariable,
             IsSet = status.Archive is not null,
             Effect = status.Archive is null ? "not set" : "set",
         };
-        return new(member, quotaBytes == 0 ? [archive] : [QuotaOf(quotaBytes), archive], IsComplete: false);
+        return new(member, quotaBytes == 0 ? [archive] : [QuotaOf(quotaBytes), archive]);
     }
 
     private static SharedSetting QuotaOf(long bytes)

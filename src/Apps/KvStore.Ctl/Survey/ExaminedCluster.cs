@@ -78,8 +78,7 @@ internal sealed record ExaminedCluster(
     }
 
     /// <summary>
-    /// How a member is catching up, or null if it is not behind. etcd and older releases show a snapshot transfer only
-    /// in their metrics.
+    /// How a member is catching up, or null if it is not behind. etcd shows a snapshot transfer only in its metrics.
     /// </summary>
     public CatchUpReport? CatchUpOf(ulong id) =>
         ReportedConditions.CatchUpOf(id, Statuses)

@@ -13,8 +13,6 @@ internal static class CheckCommand
 
     private const string FileFlag = "env-file";
     private const string UserFlag = "user";
-
-    /// <summary>kvctl and Ansible look for this flag in the usage, because earlier releases lack it.</summary>
     private const string SettingsOnlyFlag = "settings-only";
 
     /// <summary>A smaller quota is most likely a number that has lost its unit.</summary>

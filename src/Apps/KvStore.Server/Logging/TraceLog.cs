@@ -40,9 +40,7 @@ internal sealed class TraceLog(ILogger logger) : ITraceSink
                 logger.Info("became leader", ("term", a));
                 break;
             case TraceKind.SteppedDownWithoutQuorum:
-                // Log both etcd's message and that of earlier releases, because alerts match either.
                 logger.Warn("stepped down to follower since quorum is not active", ("term", a));
-                logger.Warn("stepped down: no answer from a majority for one election timeout", ("term", a));
                 break;
             case TraceKind.LeadershipTransferStarted:
                 logger.Info("leadership transfer starting", ("transferee-member-id", new MemberId(a).ToString()));

@@ -19,7 +19,7 @@ public sealed class MaintenanceCalls : IMaintenanceCalls
 
     /// <summary>
     /// The status of the member that answers, with its errors as fields in <see cref="StatusResponse.Conditions"/>.
-    /// That property is null for etcd, and for older releases of KvStore.
+    /// That property is null for etcd.
     /// </summary>
     public Task<StatusResponse> StatusWithConditionsAsync(CancellationToken cancellationToken = default) =>
         _sender.ReadAsync(

@@ -45,10 +45,6 @@ public sealed class HelmOneNodeTests : IAsyncDisposable
     {
         await StartAsync();
         await _cluster.UnpackEarlierChartAsync("f0d1b258");
-        await ShellAsync($"{InstallEarlier} --no-hooks");
-        await FollowRefusalAsync("upgrade --set spread.shareNodes=true", "helm -n kvstore uninstall");
-        await UntilStoppedAsync();
-
         await ShellAsync("upgrade --install --set spread.shareNodes=false --no-hooks");
         await _cluster.UntilAsync("kubectl get pods | grep Running");
         await ShellAsync($"upgrade --set spread.shareNodes=true; {UntilReady}; kv put greeting hello");

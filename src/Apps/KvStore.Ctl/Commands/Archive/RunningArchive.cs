@@ -13,7 +13,7 @@ internal sealed record RunningArchive
     /// <summary>False if no member that answers has an archive.</summary>
     public required bool IsWritten { get; init; }
 
-    /// <summary>The members' URLs. Only root is told them, and earlier releases do not report them.</summary>
+    /// <summary>The members' URLs. Only root is told them.</summary>
     public required List<ArchiveUrl> Urls { get; init; }
 
     /// <summary>

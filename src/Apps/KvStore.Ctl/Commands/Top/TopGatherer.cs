@@ -89,7 +89,7 @@ internal sealed class TopGatherer(Invocation call) : IDisposable
         {
             GrpcException { Code: StatusCode.Unimplemented } => new CtlException(
                 ExitCode.BadFeature,
-                "the server does not support top: it is etcd, a gRPC proxy or an older KvStore"
+                "the server does not support top: it is etcd or a gRPC proxy"
             ),
             GrpcException { Code: not StatusCode.Canceled } refused => refused,
             _ => new GrpcException(new GrpcStatus(StatusCode.Unavailable, $"{reading.Name.Text}: {reading.Error}")),

@@ -26,7 +26,7 @@ internal static class LimitLists
         }
         catch (GrpcException refused) when (refused.Code == StatusCode.Unimplemented)
         {
-            return new() { ["unavailable"] = "The server has no limits by prefix: it is etcd, or an older KvStore." };
+            return new() { ["unavailable"] = "The server has no limits by prefix: it is etcd." };
         }
     }
 }

@@ -27,7 +27,7 @@ internal static class TopFigures
             return new()
             {
                 ["unavailable"] =
-                    "The server has no such figures: it is etcd, a gRPC proxy or an older KvStore. The Keys page counts the keys of each prefix.",
+                    "The server has no such figures: it is etcd or a gRPC proxy. The Keys page counts the keys of each prefix.",
             };
         }
         catch (CtlException refused)

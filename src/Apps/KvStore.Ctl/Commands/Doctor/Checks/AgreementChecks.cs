@@ -162,8 +162,8 @@ internal static class AgreementChecks
     }
 
     /// <summary>
-    /// Finds learners that name the leader of an old term. A learner of etcd or of an older release that is cut off
-    /// never stands for election, so it keeps naming that leader.
+    /// Finds learners that name the leader of an old term. A learner of etcd that is cut off never stands for election,
+    /// so it keeps naming that leader.
     /// </summary>
     private static IEnumerable<Symptom> OfLearners(ExaminedCluster cluster, List<MemberReading> serving) =>
         from current in serving.Take(1)

@@ -72,8 +72,8 @@ internal static class PeerUrlChecks
         );
 
     /// <summary>
-    /// Whether `called` reports `caller` as an active peer, but not the reverse. On etcd and older KvStore releases,
-    /// "active" means "I can connect to it".
+    /// Whether `called` reports `caller` as an active peer, but not the reverse. On etcd, "active" means "I can connect
+    /// to it".
     /// </summary>
     private static bool IsActiveOneWay(MemberReading caller, MemberReading called) =>
         caller.Metrics is not null

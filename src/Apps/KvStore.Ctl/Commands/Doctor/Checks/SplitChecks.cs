@@ -118,7 +118,7 @@ internal static class SplitChecks
                 .Metrics!.All("kvstore_rival_has_leader")
                 .FirstOrDefault(sample => sample.Id("Remote") == id)
             orderby id, revision.Value descending
-            select new Rival(id.GetValueOrDefault(), (long)revision.Value, leader is null ? null : leader.Value > 0);
+            select new Rival(id.GetValueOrDefault(), (long)revision.Value, leader?.Value > 0);
         return [.. rivals.DistinctBy(static rival => rival.Id)];
     }
 
@@ -141,8 +141,7 @@ internal static class SplitChecks
         if (ids.Length > 0)
             names.Add($"servers that are not members here (IDs {ids})");
         var servers = string.Join(", ", names);
-        if (rivals[0].HasLeader is not { } hasLeader)
-            return $"unknown data on {servers}, with an older release";
+        var hasLeader = rivals[0].HasLeader;
         var lowest = rivals.Min(static rival => rival.Revision);
         var highest = rivals.Max(static rival => rival.Revision);
         var spread = lowest < highest ? Invariant($", down to revision {lowest}") : "";
@@ -161,6 +160,5 @@ internal static class SplitChecks
             yield return $"unknown data on {string.Join(", ", names)} (no answer)";
     }
 
-    /// <summary>HasLeader is null for an older release, which tells nothing about its state.</summary>
-    private sealed record Rival(ulong Id, long Revision, bool? HasLeader);
+    private sealed record Rival(ulong Id, long Revision, bool HasLeader);
 }
