@@ -78,4 +78,3 @@
   - {name: Kubernetes tenants, href: reference/tenants.md}
   - {name: Members differ, href: reference/members-differ.md}
   - {name: Rare procedures, href: reference/procedures.md}
-  - {name: Steps for old releases, href: reference/old-releases.md}

@@ -25,7 +25,7 @@ public static partial class OperationsGuide
         "troubleshoot/overload",
         "troubleshoot/disks",
         "reference/procedures",
-        "reference/old-releases",
+        "../CHANGELOG",
     ];
 
     private static readonly string _whole = string.Concat(

@@ -350,7 +350,7 @@ internal sealed record ServerOptions(Settings Settings)
     public static readonly ServerFlag<ulong> WriteWindowFloorBytesFlag = _limits.Uint("write-window-floor-bytes", $"{Node.WriteWindow.FloorBytesDefault}", "Bytes of unfinished writes, divided among the voters, below which no write waits for its turn. With a large value, writes enter the log in the order of arrival, up to 32 MiB for each member, or less with a small memory budget.");
     public long WriteWindowFloorBytes => long.CreateSaturating(Settings.Get(WriteWindowFloorBytesFlag));
 
-    public static readonly ServerFlag<string> StoreLayoutFlag = _limits.Text("store-layout", "keep", "Layout of the store's files: split, unified or keep. The split layout writes less to disk; every release reads the unified one. A store with the other layout is converted at the start, which needs room for a copy. With keep, an existing store keeps its layout, and a new one is split.");
+    public static readonly ServerFlag<string> StoreLayoutFlag = _limits.Text("store-layout", "keep", "Layout of the store's files: split, unified or keep. The split layout writes less to disk. A store with the other layout is converted at the start, which needs room for a copy. With keep, an existing store keeps its layout, and a new one is split.");
     public required RocksDb.StoreLayout? StoreLayout { get; init; }
 
     public static readonly ServerFlag<TimeSpan> ScrubIntervalFlag = _limits.Duration("scrub-interval", "24h0m0s", "How often the member reads its whole store from the disk, to find damage. 0: only after a read has failed.");
