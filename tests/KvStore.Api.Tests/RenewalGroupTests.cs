@@ -102,7 +102,7 @@ public sealed class RenewalGroupTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Group_WhoseNextLeaderIsOfAnEarlierRelease_IsAskedOneByOne()
+    public async Task Group_ThatTheNextLeaderRefuses_IsAskedOneByOne()
     {
         await StartAsync();
         var wire = await SendAsync(Renewal(1), Renewal(2));
@@ -113,7 +113,7 @@ public sealed class RenewalGroupTests : IAsyncLifetime
         var repeated = await GroupAsync(1, 2);
         repeated.To.Should().Be(new MemberId(0xC));
         repeated.Reply.SetException(
-            new GrpcException(StatusCode.Unimplemented, "unknown peer method lease/keepalives")
+            new GrpcException(StatusCode.ResourceExhausted, "too many requests")
         );
         await AnswerAloneAsync(1, ttl: 10);
         await AnswerAloneAsync(2, ttl: 20);
@@ -159,7 +159,6 @@ public sealed class RenewalGroupTests : IAsyncLifetime
                 ElectionTicks = 10_000,
             }
         );
-        _host.Peers.Features = PeerFeatures.All;
         _host.Peers.AnswerRequest = (to, method, request) =>
         {
             var question = new Question(to, method, request, new(TaskCreationOptions.RunContinuationsAsynchronously));

@@ -19,7 +19,7 @@ public sealed class LoggedFieldTests
     private const int ReleasedFieldCount = 181;
 
     /// <summary>Members that know only the released fields announce this bit and all lower ones.</summary>
-    private const PeerFeatures LastFeatureWithoutNewFields = PeerFeatures.ComparedDonors;
+    private const PeerFeatures LastFeatureWithoutNewFields = PeerFeatures.Required;
 
     [Fact]
     public void EveryLoggedField_IsReleasedOrHasAGate()

@@ -102,39 +102,6 @@ public sealed class ReadReplicaTests : IAsyncLifetime
         await UntilAsync([], Voter.Endpoint, Usual);
     }
 
-    /// <summary>
-    /// A member that has never connected stands in for an older release: neither has announced support for read
-    /// replicas.
-    /// </summary>
-    [Fact]
-    public async Task Replica_BesideAMemberThatMayNotKnowThem_IsRefusedWithItsName()
-    {
-        var added = await RunAsync(
-            Voter,
-            "member",
-            "add",
-            "m2",
-            "--learner",
-            "--peer-urls",
-            _cluster.PeerUrl(_cluster.Members[1])
-        );
-        (
-            await RefusalAsync(
-                Voter,
-                "member",
-                "add",
-                "m3",
-                "--read-replica",
-                "--peer-urls",
-                _cluster.PeerUrl(_cluster.Members[2])
-            )
-        )
-            .Should()
-            .Contain(
-                $"do not know read replicas, or have not connected: {added.Split(' ', StringSplitOptions.RemoveEmptyEntries)[1]};"
-            );
-    }
-
     [Fact]
     public async Task Learner_WithTooLittleMemory_StopsOnlyItself_AndIsNotPromoted()
     {

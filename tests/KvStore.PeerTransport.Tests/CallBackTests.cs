@@ -256,30 +256,6 @@ public sealed class CallBackTests : IAsyncDisposable
         Closed.Inbox.IsEmpty(PeerChannel.Snapshot).Should().BeTrue();
     }
 
-    [Fact]
-    public async Task OlderRelease_IsNeverAsked()
-    {
-        await using var open = await Member.StartAsync(1);
-        open.Network.SetPeer(new MemberId(2), [$"http://127.0.0.1:{_closedPort}"]);
-        open.Start();
-        using var older = new TcpClient();
-        await older.ConnectAsync(IPAddress.Loopback, new Uri(open.Urls[0]).Port);
-        await older
-            .GetStream()
-            .WriteAsync(
-                Encoding.ASCII.GetBytes(
-                    $"GET {PeerMethods.StreamPath} HTTP/1.1\r\nHost: m1\r\nConnection: Upgrade\r\nUpgrade: {PeerMethods.StreamProtocol}\r\n"
-                        + "kv-version: 2\r\nkv-cluster: c1\r\nkv-from: 2\r\nkv-to: 1\r\nkv-features: 31\r\nkv-channel: control\r\n\r\n"
-                )
-            );
-        for (var head = ""; !head.EndsWith("\r\n\r\n", StringComparison.Ordinal); )
-            head += (char)older.GetStream().ReadByte();
-
-        var failures = open.Network.Counters.Single().SendFailures;
-        await Until.TrueAsync(() => open.Network.Counters.Single().SendFailures > failures + 10, Timeouts.Shorter);
-        older.Available.Should().Be(0);
-    }
-
     public async ValueTask DisposeAsync()
     {
         foreach (var member in _members)

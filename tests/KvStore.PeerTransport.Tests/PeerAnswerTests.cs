@@ -3,44 +3,12 @@ using KvStore.Primitives;
 
 namespace KvStore.PeerTransport.Tests;
 
-/// <summary>
-/// A member recognizes a peer's refusal by its code. It compares the text only if an older release sent the refusal.
-/// </summary>
+/// <summary>A member recognizes a peer's refusal by its code, never by its text.</summary>
 public sealed class PeerAnswerTests
 {
-    // Older releases send these refusal texts, and recognize a refusal by its exact text.
-    private const string Rejoin =
-        "remove the member from the cluster and add it again with an empty data directory. If the other members have no majority, "
-        + "stop all, and run \"kvctl member recover\" for the one with the newest data (--dry-run shows what each has), or restore a backup";
-
-    private const string IsNew =
-        "member a has already been bootstrapped with another data directory: put that one back (is its disk mounted?), or "
-        + Rejoin;
-
-    private const string IsOld =
-        "the data directory of member a is an older copy that lacks acknowledged entries: put the newest one back, or "
-        + Rejoin;
-
-    private const string Removed = "the member has been permanently removed from the cluster";
-
     [Fact]
-    public void Texts_ThatOlderReleasesCompare_Stay()
-    {
-        var member = new MemberId(0xa);
-        (RefusalTexts.DirectoryIsNew(member), RefusalTexts.DirectoryIsOld(member)).Should().Be((IsNew, IsOld));
-        PeerAnswer.Removed.Status.Should().Be(new GrpcStatus(StatusCode.PermissionDenied, Removed));
-    }
-
-    [Theory]
-    [InlineData(StatusCode.PermissionDenied, Removed, PeerRefusal.RemovedOrLeftBehind)]
-    [InlineData(StatusCode.FailedPrecondition, "cluster ID mismatch: remote 1, local 2", PeerRefusal.OtherCluster)]
-    [InlineData(StatusCode.FailedPrecondition, "member ID mismatch: sent to 3, this is 2", PeerRefusal.OtherMember)]
-    [InlineData(StatusCode.FailedPrecondition, "history mismatch: member 1 has", PeerRefusal.OtherHistory)]
-    [InlineData(StatusCode.FailedPrecondition, IsNew, PeerRefusal.WrongDirectory)]
-    [InlineData(StatusCode.FailedPrecondition, IsOld, PeerRefusal.WrongDirectory)]
-    [InlineData(StatusCode.Unavailable, "history mismatch", PeerRefusal.Other)]
-    public void Refusal_OfAnOlderRelease_IsReadFromItsText(StatusCode code, string text, PeerRefusal expected) =>
-        PeerAnswer.Of(new GrpcException(code, text)).Refusal.Should().Be(expected);
+    public void Refusal_WithoutACode_SaysNothingOfThisMember() =>
+        PeerAnswer.Of(new GrpcException(PeerAnswer.Removed.Status)).Refusal.Should().Be(PeerRefusal.Other);
 
     [Theory]
     [InlineData("7", PeerRefusal.LeftBehind)]

@@ -16,9 +16,6 @@ public sealed class PeerClockTests
     }
 
     [Fact]
-    public void Answer_OfAnOlderRelease_ShowsNoDrift() => PeerClock.HighDrift([], _sent, _sent).Should().BeNull();
-
-    [Fact]
     public async Task Peer_WhoseClockIsAhead_IsReported()
     {
         await using var right = await Member.StartAsync(1, change: static options =>

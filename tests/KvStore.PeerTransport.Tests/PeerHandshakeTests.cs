@@ -92,6 +92,45 @@ public sealed class PeerHandshakeTests
         b.Network.TrySend(a.Id, PeerChannel.Log, new byte[1]).Should().BeFalse();
     }
 
+    /// <summary>0.1.1 announces no features, and 0.2.2084 all but the last.</summary>
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1023)]
+    public async Task Member_TooOld_IsRefused_AndGetsNothingUntilItIsUpgraded(int features)
+    {
+        await using var a = await Member.StartAsync(1);
+        await using var b = await Member.StartAsync(2);
+        a.Meet(b);
+        a.Start();
+        b.Start();
+        await Until.TrueAsync(() => a.Network.ConnectedFor(b.Id) is not null);
+
+        var refusal = await ProbeAsync(from: b, to: a, (PeerFeatures)features);
+        refusal.Should().Be(PeerAnswer.Refuse(PeerRefusal.Other, PeerReleases.TooOld("member 2")));
+        var said = await a.Log.FirstAsync("rejected connection on peer endpoint", Timeouts.Shortest);
+        said["error"].Should().Be(refusal.Status.Message);
+        a.Network.ConnectedFor(b.Id).Should().BeNull();
+        a.Network.TrySend(b.Id, PeerChannel.Log, new byte[1]).Should().BeFalse();
+        var call = () => a.Network.CallAsync(b.Id, "any", default, Timeouts.Shortest);
+        await call.Should().ThrowAsync<GrpcException>().WithMessage(refusal.Status.Message);
+
+        b.Meet(a);
+        await a.SendUntilTakenAsync(b, PeerChannel.Log, [2]).WaitAsync(Timeouts.Shortest);
+        (await b.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Shortest)).Frame.Should().Equal(2);
+    }
+
+    [Fact]
+    public async Task Leftover_TooOld_WithTheIdOfAConnectedMember_CutsNothing()
+    {
+        await using var pair = await Pair.StartAsync();
+        await pair.B.SendUntilTakenAsync(pair.A, PeerChannel.Log, [1]).WaitAsync(Timeouts.Shortest);
+        await pair.A.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Shortest);
+
+        await ProbeAsync(from: pair.B, to: pair.A, PeerFeatures.None);
+
+        pair.A.Network.TrySend(pair.B.Id, PeerChannel.Log, new byte[1]).Should().BeTrue();
+    }
+
     [Theory]
     [InlineData(null, "c1", "1", "2", "the peer handshake is missing or invalid")]
     [InlineData("1", "c1", "1", "2", "peer protocol version mismatch: remote 1, local 2")]
@@ -119,5 +158,15 @@ public sealed class PeerHandshakeTests
         (read is null ? "the peer handshake is missing or invalid" : read.Check(us).Status.Message)
             .Should()
             .Be(expected);
+    }
+
+    /// <summary>Returns the refusal of a probe that announces these features.</summary>
+    private static async Task<PeerAnswer> ProbeAsync(Member from, Member to, PeerFeatures features)
+    {
+        var handshake = PeerHandshake.Ours(from.Network.Options, to.Id) with { Features = features };
+        using var channel = PeerNetwork.OpenConnection(to.Urls, from.Network.Options);
+        var call = new Grpc.Client.CallOptions { Headers = handshake.ToMetadata() };
+        var probe = async () => await channel.UnaryAsync(PeerMethods.Probe.Path, ReadOnlyMemory<byte>.Empty, call);
+        return PeerAnswer.Of((await probe.Should().ThrowAsync<GrpcException>()).Which);
     }
 }

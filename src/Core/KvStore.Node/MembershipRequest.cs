@@ -26,10 +26,7 @@ public sealed record MembershipRequest() : NodeRequest(NodeLane.Consensus)
     /// </summary>
     public bool AutoPromote { get; init; }
 
-    /// <summary>
-    /// For AddLearner and Adopt: the learner is a read replica. All members must know
-    /// <see cref="Platform.PeerFeatures.ReadReplicas"/>.
-    /// </summary>
+    /// <summary>For AddLearner and Adopt: the learner is a read replica.</summary>
     public bool IsReadReplica { get; init; }
 
     /// <summary>For AddLearner: --max-learners does not apply, because another learner is removed next.</summary>

@@ -392,12 +392,9 @@ public sealed record NodeOptions
     public int SnapshotChunkBytes { get; init; } = 480 * 1024;
 
     /// <summary>
-    /// The maximum bytes of a snapshot chunk; a longer record continues in the next chunk. The default is the largest
-    /// size that older releases accept in a frame. So any record that they can receive stays whole, as they cannot
-    /// reassemble a split one.
+    /// The maximum bytes of a snapshot chunk; a longer record continues in the next chunk.
     /// </summary>
-    public int SnapshotChunkBytesMax { get; init; } =
-        RequestSizes.FormerFrameBytesMax - PeerCodec.AroundOneEntryBytesMax;
+    public int SnapshotChunkBytesMax { get; init; } = (16 << 20) - PeerCodec.AroundOneEntryBytesMax;
 
     /// <summary>
     /// The maximum number of unacknowledged chunks to one member. 4 MiB is enough for a delay of 100 ms at 40 MB/s, and

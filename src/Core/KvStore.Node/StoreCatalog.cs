@@ -13,9 +13,8 @@ namespace KvStore.Node;
 /// </summary>
 /// <remarks>
 /// The file has the lines "current NAME", "discard NAME", "damaged NAME" and "log INDEX TERM" (see
-/// <see cref="LogBegins"/>). Older releases read "damaged" as "discard". The last line is "sum CRC-32C", the checksum
-/// of the preceding lines. A new file is written, synced and renamed to replace the old one. While the member runs, the
-/// Background lane owns the catalog.
+/// <see cref="LogBegins"/>). The last line is "sum CRC-32C", the checksum of the preceding lines. A new file is
+/// written, synced and renamed to replace the old one. While the member runs, the Background lane owns the catalog.
 /// </remarks>
 public sealed class StoreCatalog
 {

@@ -14,16 +14,10 @@ namespace KvStore.Platform;
 public interface IPeerNetwork
 {
     /// <summary>
-    /// Queues a frame. Drops it and returns false if the queue to that member is full or the member is unknown.
+    /// Queues a frame. Drops it and returns false if the queue to that member is full or the member is unknown. A
+    /// frame above <see cref="RequestSizes.FrameBytesMax"/> is always dropped, so no log entry may need one.
     /// </summary>
     bool TrySend(MemberId to, PeerChannel channel, ReadOnlyMemory<byte> frame);
-
-    /// <summary>
-    /// The largest frame that a member accepts; for one not heard from, the limit of current releases.
-    /// <see cref="TrySend"/> always refuses larger frames, so no log entry may need one: every entry must reach every
-    /// member.
-    /// </summary>
-    int FrameBytesMax(MemberId member) => RequestSizes.FrameBytesMax;
 
     /// <summary>
     /// The features that a member announced when it last connected; none if it has not been heard from.
@@ -56,65 +50,19 @@ public interface IPeerInbox
 }
 
 /// <summary>
-/// Messages and commands that older releases do not know (ADR 0061). A message is sent only to a member that announces
-/// its feature, and a command is proposed only if all members do. The numbers are on the wire, and a released one never
-/// changes its meaning.
+/// The messages and commands that a release knows (ADR 0061). A message beyond <see cref="Required"/> is sent only to a
+/// member that announces its feature, and such a command is proposed only if all members do. The numbers are on the
+/// wire, and a released one never changes its meaning.
 /// </summary>
 [Flags]
 public enum PeerFeatures
 {
     None = 0,
 
-    /// <summary>A heartbeat response says whether its sender is unhealthy or full.</summary>
-    Health = 1,
+    /// <summary>The eleven bits that 0.2.2174 announces. A member that lacks one is refused in the handshake.</summary>
+    Required = (1 << 11) - 1,
 
-    /// <summary>A forwarded proposal can be limited to one term.</summary>
-    ProposalsInTerm = 2,
-
-    /// <summary>The leader renews several leases in one call.</summary>
-    RenewalGroups = 4,
-
-    /// <summary>
-    /// A chunk of a snapshot may be compressed, and may end within any record. The refusal of a snapshot gives its
-    /// reason.
-    /// </summary>
-    CompressedSnapshots = 8,
-
-    /// <summary>The leader tells a lagging member how far that member has caught up.</summary>
-    CatchUpReports = 16,
-
-    /// <summary>On request, a member dials a peer that cannot dial it.</summary>
-    CallBacks = 32,
-
-    /// <summary>
-    /// The comparison of members' data can check each table separately, list its records, and align password hashes.
-    /// </summary>
-    ComparedTables = 64,
-
-    /// <summary>A learner can be a read replica. A learner whose data differs is told so, and stops serving.</summary>
-    ReadReplicas = 128,
-
-    /// <summary>A member tells its digest of what it applied.</summary>
-    Digests = 256,
-
-    /// <summary>The leader may tell a lagging member that its own store is damaged.</summary>
-    DamageReports = 512,
-
-    /// <summary>A member gives its store for a repair only if its data was seen to agree with the others'.</summary>
-    ComparedDonors = 1024,
-
-    All =
-        Health
-        | ProposalsInTerm
-        | RenewalGroups
-        | CompressedSnapshots
-        | CatchUpReports
-        | CallBacks
-        | ComparedTables
-        | ReadReplicas
-        | Digests
-        | DamageReports
-        | ComparedDonors,
+    All = Required,
 }
 
 /// <summary>

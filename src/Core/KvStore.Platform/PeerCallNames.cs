@@ -12,12 +12,12 @@ public static class PeerCallNames
     /// <summary>The header that selects the handler of a call.</summary>
     public const string MethodHeader = "kv-method";
 
-    /// <summary>The handler that lists the members. Used only with older releases.</summary>
+    /// <summary>The handler that lists the members. A storeless member has none.</summary>
     public const string Members = "members";
 
     /// <summary>The handler that answers if the member serves. Used only with older releases.</summary>
     public const string Serves = "serves";
 
-    /// <summary>The handler that says who the member is, and whom it knows. Older releases do not have it.</summary>
+    /// <summary>The handler that says who the member is, and whom it knows.</summary>
     public const string Report = "report";
 }

@@ -35,10 +35,4 @@ public enum PeerRefusal
     /// cluster may still work.
     /// </summary>
     LeftBehind = 7,
-
-    /// <summary>
-    /// Older releases give the same answer for <see cref="Removed"/> and <see cref="LeftBehind"/>. This value stands
-    /// for that answer, and is never sent.
-    /// </summary>
-    RemovedOrLeftBehind = 8,
 }

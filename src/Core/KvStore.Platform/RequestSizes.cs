@@ -22,12 +22,6 @@ public static class RequestSizes
     /// </summary>
     public const int AnswerBytesMax = RequestBytesMax + SurroundingBytesMax;
 
-    /// <summary>
-    /// The largest frame for members that do not report their limit (version 0.1.1 and earlier). They close the
-    /// connection on a larger one.
-    /// </summary>
-    public const int FormerFrameBytesMax = 16 << 20;
-
     /// <summary>A generous allowance for the fields around a request.</summary>
     private const int SurroundingBytesMax = 1 << 20;
 }

@@ -7,8 +7,7 @@ namespace KvStore.Raft;
 /// A pre-vote does not bind the member that grants it. So two members could grant each other a pre-vote, both stand for
 /// election, and split the vote. To avoid this, the member with the shorter log or the lower id yields. A member that
 /// still has a leader does not answer a pre-vote or vote request but remembers it. If it then loses the leader too, it
-/// answers the request instead of sending its own, as if the network had delayed it. Members of earlier releases do not
-/// do this and may split a vote.
+/// answers the request instead of sending its own, as if the network had delayed it.
 /// </remarks>
 internal sealed class Precedence
 {

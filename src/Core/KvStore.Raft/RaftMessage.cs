@@ -104,7 +104,7 @@ public enum RaftMessageKind : byte
     /// <summary>
     /// The leader's heartbeat. Its Commit is never above the index that the receiver has acknowledged. Token identifies
     /// the heartbeat round. HintIndex carries <see cref="RaftCore.NeededFrom"/>, and Health carries the receiver's
-    /// <see cref="RaftCore.HealthOfOthers"/>; older releases send zero in these two fields, and ignore them.
+    /// <see cref="RaftCore.HealthOfOthers"/>.
     /// </summary>
     Heartbeat = 7,
 

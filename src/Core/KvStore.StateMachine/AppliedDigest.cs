@@ -13,7 +13,7 @@ namespace KvStore.StateMachine;
 /// </summary>
 /// <remarks>
 /// healthy members that have a digest at an index have the same one. A member that cannot continue the digest has
-///   none until the next restarting entry: its store is new, imported or damaged, or an older release has applied
+///   none until the next restarting entry: its store is new, imported or damaged, or a release up to 0.2.1584 applied
 ///   entries to it.
 /// The record <c>mdigest</c> is index(8) checksum(4), big-endian. It is valid only at the store's consistent index.
 /// </remarks>

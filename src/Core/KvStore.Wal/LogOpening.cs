@@ -283,9 +283,10 @@ internal sealed class LogOpening
         );
     }
 
-    // Releases without the marker shortened an unsealed segment in two ways, and a crash or a full disk could leave it
-    // so. They cut a torn tail off after the last valid record. And they cut the file after its seal before they synced
-    // the seal, whose last eight bytes are its type and zeros, or were never written.
+    // Reads the logs of releases up to 0.2.1973, which have no marker. They shortened an unsealed segment in two ways,
+    // and a crash or a full disk could leave it so. They cut a torn tail off after the last valid record. And they cut
+    // the file after its seal before they synced the seal, whose last eight bytes are its type and zeros, or were never
+    // written.
     private static bool MayBeShortenedByEarlierRelease(SegmentReader last)
     {
         if (last.FileLength == last.NextOffset)

@@ -85,7 +85,7 @@ public sealed class EtcdServices : IDisposable
         var watch = new WatchService(node, nodeCalls, headers, _leaders, measures, _recorder, options);
         var lease = new LeaseService(node, nodeCalls, leases, queues, _leaders, quota, headers, options);
         var cluster = new ClusterService(node, nodeCalls, promotion, proposals, headers, measures);
-        var membership = new MembershipService(node, nodeCalls, peers, proposals, progress, headers);
+        var membership = new MembershipService(node, nodeCalls, proposals, progress, headers);
         var maintenance = new MaintenanceService(node, nodeCalls, quota, obstacles, headers, measures, options);
         var auth = new AuthService(node, nodeCalls, new PasswordHasher(security, queues.Logins), headers);
         Table.MapGrpcService(KV.Descriptor, () => [kv.Bind()]);
@@ -104,7 +104,7 @@ public sealed class EtcdServices : IDisposable
         );
         Table.MapGrpcService(Protocol.Lock.Lock.Descriptor, () => [Protocol.Lock.Lock.BindService(new LockService())]);
         Table.MapGrpcService(Protocol.PrefixLimits.Limits.Descriptor, () =>
-            [Protocol.PrefixLimits.Limits.BindService(new LimitService(node, nodeCalls, peers, headers))]
+            [Protocol.PrefixLimits.Limits.BindService(new LimitService(node, nodeCalls, headers))]
         );
         Table.MapGrpcService(Protocol.Election.Election.Descriptor, () =>
             [Protocol.Election.Election.BindService(new ElectionService())]

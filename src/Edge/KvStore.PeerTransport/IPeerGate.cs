@@ -4,7 +4,7 @@ namespace KvStore.PeerTransport;
 
 /// <summary>
 /// Decides which peers this member listens to, after the transport has checked their IDs. Members send each other an
-/// introduction, which the transport does not read. A peer of an older release sends none. Any thread.
+/// introduction, which the transport does not read. Any thread.
 /// </summary>
 public interface IPeerGate
 {

@@ -26,6 +26,8 @@ internal sealed class IncomingStreams
 
     public void Remove(IncomingStream stream) => _open.TryRemove(stream, out _);
 
+    public bool HasAnyOf(MemberId member) => _open.Any(open => open.Key.From == member);
+
     public void EndAllOf(MemberId member) => End(stream => stream.From == member);
 
     /// <summary>

@@ -34,8 +34,7 @@ public readonly record struct PeerAnswer(PeerRefusal Refusal, GrpcStatus Status)
     /// <summary>Reads the answer to a stream or a probe that was not accepted.</summary>
     public static PeerAnswer Of(GrpcException failure)
     {
-        if (failure.Trailers[PeerHandshake.RefusalHeader] is not { } code)
-            return new PeerAnswer(RefusalTexts.ReadFromOlderRelease(failure.Status), failure.Status);
+        var code = failure.Trailers[PeerHandshake.RefusalHeader];
         var isKnown =
             int.TryParse(code, NumberStyles.None, CultureInfo.InvariantCulture, out var number)
             && number != (int)PeerRefusal.None
@@ -48,8 +47,7 @@ public readonly record struct PeerAnswer(PeerRefusal Refusal, GrpcStatus Status)
 
     /// <summary>
     /// Interprets the status that ended an accepted stream. PermissionDenied here means that the caller was removed
-    /// from its cluster, even from an older release: a member that had split off from that cluster would not have
-    /// accepted the stream.
+    /// from its cluster: a member that had split off from that cluster would not have accepted the stream.
     /// </summary>
     internal static PeerAnswer OfEnd(GrpcStatus end) =>
         new(end.Code == StatusCode.PermissionDenied ? PeerRefusal.Removed : PeerRefusal.Other, end);

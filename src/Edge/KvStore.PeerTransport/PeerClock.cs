@@ -2,10 +2,7 @@ using System.Buffers.Binary;
 
 namespace KvStore.PeerTransport;
 
-/// <summary>
-/// The answer to a probe: the member's time of day in Unix milliseconds, 8 bytes big-endian. Older releases send an
-/// empty answer, and do not read the one they get.
-/// </summary>
+/// <summary>The answer to a probe: the member's time of day in Unix milliseconds, 8 bytes big-endian.</summary>
 internal static class PeerClock
 {
     /// <summary>As in etcd, a larger difference between two clocks is reported.</summary>

@@ -40,25 +40,24 @@ public sealed record PeerHandshake(
     internal const string OneWayHeader = "kv-one-way";
     internal const string RefusalHeader = "kv-refusal";
 
-    /// <summary>The maximum frame size that the sender accepts.</summary>
-    public int FrameBytesMax { get; init; } = RequestSizes.FormerFrameBytesMax;
-
-    /// <summary>What the sender understands. Older releases send no such header.</summary>
+    /// <summary>What the sender understands.</summary>
     public PeerFeatures Features { get; init; }
 
-    /// <summary>The sender's memory budget. Null if it sent none, as older releases do.</summary>
+    /// <summary>True if the sender runs a release that this one does not work with.</summary>
+    public bool IsTooOld => !Features.HasFlag(PeerFeatures.Required);
+
+    /// <summary>The sender's memory budget. Null if it sent none.</summary>
     public long? MemoryBytes { get; init; }
 
     /// <summary>The sender's <see cref="LeaderPriority"/>. The default needs no header.</summary>
     public int Priority { get; init; } = LeaderPriority.Default;
 
-    /// <summary>The sender's text for the receiver's <see cref="IPeerGate"/>. Older releases send none.</summary>
+    /// <summary>The sender's text for the receiver's <see cref="IPeerGate"/>.</summary>
     public string? Introduction { get; init; }
 
     internal static PeerHandshake Ours(PeerTransportOptions options, MemberId to) =>
         new(options.Cluster, options.Self, to, ProtocolVersion, options.SelfUrls)
         {
-            FrameBytesMax = options.FrameBytesMax,
             Features = PeerFeatures.All,
             MemoryBytes = options.MemoryBytes,
             Priority = options.Priority,
@@ -71,7 +70,8 @@ public sealed record PeerHandshake(
         metadata.Add(FromHeader, From.ToString());
         metadata.Add(ToHeader, To.ToString());
         metadata.Add(VersionHeader, Version.ToString(CultureInfo.InvariantCulture));
-        metadata.Add(FrameBytesHeader, FrameBytesMax.ToString(CultureInfo.InvariantCulture));
+        // 0.2.2174 sends no frame above 16 MiB to a member that does not announce its limit.
+        metadata.Add(FrameBytesHeader, RequestSizes.FrameBytesMax.ToString(CultureInfo.InvariantCulture));
         metadata.Add(FeaturesHeader, ((int)Features).ToString(CultureInfo.InvariantCulture));
         if (MemoryBytes is { } memory)
             metadata.Add(MemoryHeader, memory.ToString(CultureInfo.InvariantCulture));
@@ -97,19 +97,13 @@ public sealed record PeerHandshake(
         )
             return null;
         var urls = header(UrlsHeader) is { Length: > 0 } list ? list.Split(',') : [];
-        var handshake = new PeerHandshake(new ClusterId(cluster), new MemberId(from), new MemberId(to), version, urls)
+        return new PeerHandshake(new ClusterId(cluster), new MemberId(from), new MemberId(to), version, urls)
         {
+            Features = TryDecimal(header(FeaturesHeader), out int features) ? (PeerFeatures)features : default,
             Introduction = header(IntroductionHeader),
             MemoryBytes = TryDecimal(header(MemoryHeader), out long memory) ? memory : null,
             Priority = TryDecimal(header(PriorityHeader), out int priority) ? priority : LeaderPriority.Default,
         };
-        if (TryDecimal(header(FeaturesHeader), out int features))
-            handshake = handshake with { Features = (PeerFeatures)features };
-        // Every release accepts frames up to FormerFrameBytesMax, so ignore a smaller announced limit, which would keep
-        // all entries from being sent to that member.
-        if (TryDecimal(header(FrameBytesHeader), out int frameBytes))
-            handshake = handshake with { FrameBytesMax = Math.Max(frameBytes, RequestSizes.FormerFrameBytesMax) };
-        return handshake;
     }
 
     /// <summary>OK if the handshake is meant for us; otherwise the error for the logs of both members.</summary>

@@ -58,9 +58,6 @@ internal sealed class PeerLink : IAsyncDisposable
 
     public PeerTransportOptions Options => _transport.Options;
 
-    /// <summary>The maximum frame size that the peer accepts.</summary>
-    public int FrameBytesMax => _transport.FrameBytesMax(Member);
-
     public PeerEvents Events => _transport.Events;
 
     /// <summary>How long the stream for log entries has been connected; null if it is not.</summary>

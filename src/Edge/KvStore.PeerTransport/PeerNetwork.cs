@@ -31,6 +31,7 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
     private readonly ConcurrentDictionary<MemberId, PeerLink> _links = new();
     private readonly ConcurrentDictionary<MemberId, PeerCounters> _counters = new();
     private readonly ConcurrentDictionary<MemberId, bool> _removed = new();
+    private readonly ConcurrentDictionary<MemberId, bool> _tooOld = new();
     private readonly ConcurrentDictionary<MemberId, PeerHandshake> _handshakes = new();
     private readonly ConcurrentDictionary<PeerLink, Task> _stopping = new();
     private readonly PeerReceiver _receiver;
@@ -130,10 +131,10 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
         TimeSpan timeout,
         CancellationToken cancellationToken = default
     ) =>
-        _links.TryGetValue(member, out var link)
+        LinkTo(member) is { } link
             ? link.CallAsync(method, body, timeout, cancellationToken)
             : Task.FromException<ReadOnlyMemory<byte>>(
-                new GrpcException(StatusCode.Unavailable, $"unknown member {member}") { NeverSent = true }
+                new GrpcException(StatusCode.Unavailable, WhyNoLinkTo(member)) { NeverSent = true }
             );
 
     /// <summary>
@@ -168,14 +169,10 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
     }
 
     /// <summary>How long the log stream to the member has been connected; null if it is not.</summary>
-    public TimeSpan? ConnectedFor(MemberId member) =>
-        _links.TryGetValue(member, out var link) ? link.ConnectedFor : null;
+    public TimeSpan? ConnectedFor(MemberId member) => LinkTo(member)?.ConnectedFor;
 
     public bool TrySend(MemberId to, PeerChannel channel, ReadOnlyMemory<byte> frame) =>
-        _links.TryGetValue(to, out var link) && link.TrySend(channel, frame);
-
-    public int FrameBytesMax(MemberId member) =>
-        _handshakes.TryGetValue(member, out var said) ? said.FrameBytesMax : RequestSizes.FrameBytesMax;
+        LinkTo(to) is { } link && link.TrySend(channel, frame);
 
     public PeerFeatures FeaturesOf(MemberId member) =>
         _handshakes.TryGetValue(member, out var said) ? said.Features : PeerFeatures.None;
@@ -209,6 +206,7 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
         {
             _removed[member] = true;
             _handshakes.TryRemove(member, out _);
+            _tooOld.TryRemove(member, out _);
             Retire(member);
         }
 
@@ -253,7 +251,7 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
     internal void OnUnreachable(MemberId member) => Inbox?.OnUnreachable(member);
 
     /// <summary>
-    /// Called when another member connects. Stores which frames it accepts. If it is still unknown here, its URLs are
+    /// Called when another member connects. Stores what it announces. If it is still unknown here, its URLs are
     /// used to connect to it.
     /// </summary>
     internal void OnHandshake(PeerHandshake handshake)
@@ -262,7 +260,25 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
             SetPeer(handshake.From, handshake.FromUrls);
         if (_links.ContainsKey(handshake.From))
             _handshakes[handshake.From] = handshake;
+        _tooOld.TryRemove(handshake.From, out _);
     }
+
+    /// <summary>Called when a process with that ID is refused for its release.</summary>
+    internal void OnTooOld(MemberId member)
+    {
+        if (_links.ContainsKey(member))
+            _tooOld[member] = true;
+    }
+
+    /// <summary>
+    /// Null also for a member that is too old: it accepts our connections, but must get no frame and no call. An open
+    /// stream shows that the refused process was not the member, but a leftover with the same ID.
+    /// </summary>
+    private PeerLink? LinkTo(MemberId member) =>
+        _tooOld.ContainsKey(member) && !_receiver.HasStreamOf(member) ? null : _links.GetValueOrDefault(member);
+
+    private string WhyNoLinkTo(MemberId member) =>
+        _tooOld.ContainsKey(member) ? PeerReleases.TooOld($"member {member}") : $"unknown member {member}";
 
     /// <summary>
     /// The valid URLs. If there are none, the first invalid URL, so that connecting reports its problem.

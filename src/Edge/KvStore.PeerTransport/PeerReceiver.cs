@@ -51,6 +51,8 @@ internal sealed class PeerReceiver(PeerNetwork transport)
             .AddMethod(EncodedMethod.Of(PeerMethods.Probe), AnswerProbeAsync)
             .Build();
 
+    public bool HasStreamOf(MemberId member) => _streams.HasAnyOf(member);
+
     /// <summary>Ends the streams of a removed member.</summary>
     public void CutOff(MemberId member) => _streams.EndAllOf(member);
 
@@ -104,7 +106,7 @@ internal sealed class PeerReceiver(PeerNetwork transport)
                 stream,
                 handshake.From,
                 channel,
-                incoming => ReceiveDialledAsync(stream, handshake, channel, incoming),
+                incoming => ReceiveDialledAsync(stream, channel, incoming),
                 ended
             );
     }
@@ -192,20 +194,12 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         }
     }
 
-    /// <summary>
-    /// Delivers the frames of a stream that the peer dialled. Call-backs are requested on it only if the peer supports
-    /// them: an older release would end the stream.
-    /// </summary>
-    private async Task ReceiveDialledAsync(
-        Stream stream,
-        PeerHandshake peer,
-        PeerChannel channel,
-        IncomingStream incoming
-    )
+    /// <summary>Delivers the frames of a stream that the peer dialled, and requests call-backs on it.</summary>
+    private async Task ReceiveDialledAsync(Stream stream, PeerChannel channel, IncomingStream incoming)
     {
         using var over = CancellationTokenSource.CreateLinkedTokenSource(incoming.Ended);
-        var mayAsk = channel == PeerChannel.Control && peer.Features.HasFlag(PeerFeatures.CallBacks);
-        var asking = mayAsk ? transport.CallBacks.AskOnAsync(peer.From, stream, over.Token) : Task.CompletedTask;
+        var mayAsk = channel == PeerChannel.Control;
+        var asking = mayAsk ? transport.CallBacks.AskOnAsync(incoming.From, stream, over.Token) : Task.CompletedTask;
         try
         {
             await DeliverAsync(stream, channel, endsAtEmptyFrame: false, incoming);
@@ -352,6 +346,13 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         var read = PeerHandshake.Read(header);
         var verdict = read?.Check(transport.Options)
             ?? PeerAnswer.Fail(StatusCode.InvalidArgument, "the peer handshake is missing or invalid");
+        // The gate never sees such a peer, so it neither learns from it nor raises a fence.
+        if (verdict.IsOK && read!.IsTooOld)
+        {
+            transport.OnTooOld(read.From);
+            verdict = PeerAnswer.Refuse(PeerRefusal.Other, PeerReleases.TooOld($"member {read.From}"));
+        }
+
         if (verdict.IsOK && transport.Options.Gate is { } gate)
         {
             verdict = isCall

@@ -32,7 +32,7 @@ internal sealed class PeerRefusalLog(ILogger logger, TimeProvider time)
             "rejected connection on peer endpoint",
             ("remote-addr", remote?.ToString()),
             ("member", from.ToString()),
-            ("error", RefusalTexts.ForLog(reason)),
+            ("error", reason),
             ("rejected", count)
         );
         // Start scripts wait for this line, or the cluster ID mismatch line, to detect an unusable data directory.

@@ -57,7 +57,7 @@ internal sealed class PeerStream
 
     public bool TrySend(ReadOnlyMemory<byte> frame)
     {
-        if (frame.Length <= _link.FrameBytesMax && _queue.TryPut(frame))
+        if (frame.Length <= _link.Options.FrameBytesMax && _queue.TryPut(frame))
             return true;
         _link.Counters.OnDropped(1);
         return false;
@@ -415,12 +415,7 @@ internal sealed class PeerStream
 
     private void LogRefusal(in PeerAnswer answer)
     {
-        // Start scripts delete the data of a member that logs its removal, so an unproven one is reworded.
-        var reason =
-            answer.Refusal == PeerRefusal.RemovedOrLeftBehind
-                ? "that member has removed this one, or was recovered or forced into a new cluster without it"
-                : RefusalTexts.ForLog(answer.Status.Message);
-        Logger.Warn("a member rejected our connection", ("member", PeerId), ("error", reason));
+        Logger.Warn("a member rejected our connection", ("member", PeerId), ("error", answer.Status.Message));
         if (answer.Refusal == PeerRefusal.OtherCluster)
             Logger.Warn(
                 "request sent was ignored by remote peer due to cluster ID mismatch",

@@ -134,46 +134,6 @@ public sealed class LimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task FirstByteRate_NeedsTheSupportOfEveryMember_AndOtherFiguresDoNot()
-    {
-        await SetAsync("a/", keys: 1);
-        var member = _host.Member;
-        member.Status = member.Status with
-        {
-            Members =
-            [
-                .. member.Status.Members,
-                member.Status.Members.Single() with
-                {
-                    Id = new MemberId(0xB),
-                    IsLearner = true,
-                },
-            ],
-        };
-        _host.Peers.Answer = static (_, method, _) =>
-            method == LimitService.SupportMethod
-                ? default
-                : throw new GrpcException(StatusCode.Unimplemented, "unknown peer method");
-        var proposals = member.Proposals;
-        (await _host.RefusalAsync(Service + "LimitSet", new LimitSetRequest { Prefix = Key("a/"), BytesPerSecond = 1 }))
-            .Should()
-            .Be(
-                "FailedPrecondition: kvstore: member b runs a release without limits of bytes per second; upgrade all members first"
-            );
-        member.Proposals.Should().Be(proposals);
-        await SetAsync("a/", keys: 2, byteRate: 0);
-        member.LastCommand.Should().Be(CommandKind.LimitSet);
-
-        PeerCalls.Methods.Should().Contain(LimitService.ByteRateSupportMethod);
-        var supported = await _host.Services.PeerCalls.AnswerAsync(LimitService.ByteRateSupportMethod, default);
-        _host.Peers.Answer = (_, _, _) => supported;
-        await SetAsync("a/", byteRate: 1);
-        _host.Peers.Answer = null;
-        (await SetAsync("b/", byteRate: 2)).Use.Limit.BytesPerSecond.Should().Be(2);
-        (await SetAsync("a/", keys: 1, byteRate: 0)).Use.Limit.BytesPerSecond.Should().Be(0);
-    }
-
-    [Fact]
     public async Task FullPrefix_IsRefusedWithoutTheLog_ButNeverByOldState()
     {
         await SetAsync("a/", keys: 1);
@@ -249,56 +209,20 @@ public sealed class LimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task FirstLimit_NeedsTheSupportOfEveryMember()
+    public async Task ByteRate_IsSetAndCleared()
     {
-        var member = _host.Member;
-        member.Status = member.Status with
-        {
-            Members =
-            [
-                .. member.Status.Members,
-                member.Status.Members.Single() with
-                {
-                    Id = new MemberId(0xB),
-                    IsLearner = true,
-                },
-            ],
-        };
-        var request = new LimitSetRequest { Prefix = Key("a/"), Keys = 1 };
-        (await _host.RefusalAsync(Service + "LimitSet", request))
-            .Should()
-            .StartWith("FailedPrecondition: kvstore: member b does not answer");
-        _host.Peers.Answer = static (_, _, _) =>
-            throw new GrpcException(StatusCode.Unimplemented, "unknown peer method");
-        (await _host.RefusalAsync(Service + "LimitSet", request))
-            .Should()
-            .StartWith("FailedPrecondition: kvstore: member b runs a release without limits");
-        (await _host.RefusalAsync(Service + "LimitRemove", new LimitRemoveRequest { Prefix = Key("a/") }))
-            .Should()
-            .StartWith("NotFound");
-        member.Proposals.Should().Be(0);
-
-        PeerCalls.Methods.Should().Contain(LimitService.SupportMethod);
-        var supported = await _host.Services.PeerCalls.AnswerAsync(LimitService.SupportMethod, default);
-        _host.Peers.Answer = (_, _, _) => supported;
-        await SetAsync("a/", keys: 1);
-        _host.Peers.Answer = null;
-        (await SetAsync("a/", keys: 2)).Use.Limit.Keys.Should().Be(2);
+        (await SetAsync("a/", byteRate: 2)).Use.Limit.BytesPerSecond.Should().Be(2);
+        (await SetAsync("a/", keys: 1, byteRate: 0)).Use.Limit.BytesPerSecond.Should().Be(0);
     }
 
-    [Fact]
-    public async Task FirstLimit_DoesNotWaitForAReadReplica()
+    /// <summary>A member of 0.2.2174 makes these calls before it sets a first limit.</summary>
+    [Theory]
+    [InlineData("limits/supported")]
+    [InlineData("limits/byte-rate-supported")]
+    public async Task Peer_ThatAsksForSupport_GetsItsAnswer(string method)
     {
-        var member = _host.Member;
-        var silent = member.Status.Members.Single() with
-        {
-            Id = new MemberId(0xB),
-            IsLearner = true,
-            IsReadReplica = true,
-        };
-        member.Status = member.Status with { Members = [.. member.Status.Members, silent] };
-
-        (await SetAsync("a/", keys: 1)).Use.Limit.Keys.Should().Be(1);
+        PeerCalls.Methods.Should().Contain(method);
+        (await _host.Services.PeerCalls.AnswerAsync(method, default)).Length.Should().Be(0);
     }
 
     /// <summary>

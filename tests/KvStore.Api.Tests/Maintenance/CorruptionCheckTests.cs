@@ -223,7 +223,6 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
             new HashKVRequest { Revision = _own.HashRevision }
         );
         var told = 0;
-        _host.Peers.Features = Platform.PeerFeatures.ReadReplicas;
         _host.Peers.Answer = (to, method, _) =>
             method switch
             {
@@ -252,13 +251,10 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
     [Fact]
     public async Task Start_AnotherAnswersBeforeItHasConnected_TheRecordIsNamed()
     {
-        var questions = 0;
         var page = new Protocol.Commands.StateRecords();
         _host.Peers.Connected = null;
         _host.Peers.Answer = (_, method, _) =>
             method == "hashkv" ? new HashKVResponse(_own) { Hash = _own.Hash + 1 }.ToByteArray() : page.ToByteArray();
-        _host.Peers.OnFeaturesAsked = () =>
-            _host.Peers.Features = ++questions < 3 ? Platform.PeerFeatures.None : Platform.PeerFeatures.All;
         (await _check.CheckSelfAsync(default))!.Record.Should().Be($"k at revision {_own.HashRevision}");
     }
 

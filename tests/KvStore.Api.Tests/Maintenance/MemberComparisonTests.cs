@@ -43,7 +43,6 @@ public sealed class MemberComparisonTests : IAsyncLifetime
                 Self = id,
                 Members = [.. _ids.Select(static member => new StateMachine.Member { Id = member })],
             };
-        Leader.Peers.Features = PeerFeatures.All;
         Leader.Peers.AnswerRequest = async (to, method, request) =>
         {
             _methods.Add(method);
@@ -284,52 +283,6 @@ public sealed class MemberComparisonTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Check_WithMembersOfAnEarlierRelease_ComparesOnlyTheKeys_AndProposesNothing()
-    {
-        Each(static (member, i) => AddUsers(member, ("alice", $"salt{i}")));
-        Leader.Peers.Features = PeerFeatures.All & ~PeerFeatures.ComparedTables;
-        var proposals = Leader.Member.Proposals;
-        (await CheckAsync()).Should().Be(2);
-        _methods.Should().Equal("hashkv", "hashkv");
-        Leader.Member.Proposals.Should().Be(proposals);
-    }
-
-    /// <summary>
-    /// When members compare their data, a member of an earlier release sends its own StateHash message. It treats any
-    /// additional field in the answer as a difference in the data.
-    /// </summary>
-    [Fact]
-    public async Task EarlierRelease_ThatAsksForTheState_GetsTheKeys_AndItsOwnTables()
-    {
-        Leader.Member.Apply(CommandKind.Put, KvServiceTests.Put("k", "v"));
-        var keys = await Leader.CallAsync<HashKVResponse>("Maintenance/HashKV", new HashKVRequest());
-        Leader.Member.Apply(CommandKind.MemberAttributes, new MemberAttributes { HashState = 5 });
-        var answer = await Leader.Services.PeerCalls.AnswerAsync(
-            "state-hash",
-            new StateHash
-            {
-                Id = 5,
-                Revision = 9,
-                Keys = 1,
-                Tables = 77,
-                Copied = true,
-            }.ToByteArray()
-        );
-        StateHash
-            .Parser.ParseFrom(answer.Span)
-            .Should()
-            .Be(
-                new StateHash
-                {
-                    Id = 5,
-                    Revision = 2,
-                    Keys = keys.Hash,
-                    Tables = 77,
-                }
-            );
-    }
-
-    [Fact]
     public async Task AlarmOfAnUnknownKind_FromEtcd_IsListed_AndCanBeCleared()
     {
         Leader.Member.Apply(
@@ -397,15 +350,6 @@ public sealed class MemberComparisonTests : IAsyncLifetime
         await CompareDigestsAsync();
 
         _ids.Skip(1).Select(Leader.Member.Agreements.With).Should().Equal(withSecond, Agreement.Differs);
-    }
-
-    [Fact]
-    public async Task Digest_OfAnOlderRelease_IsNotAskedFor()
-    {
-        Each(static (member, _) => RestartDigest(member));
-        Leader.Peers.Features = PeerFeatures.All & ~PeerFeatures.Digests;
-        (await CompareDigestsAsync()).Should().BeEmpty();
-        _methods.Should().BeEmpty();
     }
 
     private static void RestartDigest(InstantNode member) =>

@@ -16,10 +16,6 @@ internal sealed class NoPeers : IPeerCalls
     /// <summary>If set, this callback is used instead of <c>Answer</c> and <c>AnswerLater</c>.</summary>
     public Func<MemberId, string, byte[], Task<ReadOnlyMemory<byte>>>? AnswerRequest { get; set; }
 
-    public PeerFeatures Features { get; set; }
-
-    public Action? OnFeaturesAsked { get; set; }
-
     public TimeSpan? Connected { get; set; } = TimeSpan.FromHours(1);
 
     public ValueTask<ReadOnlyMemory<byte>> CallAsync(
@@ -36,9 +32,5 @@ internal sealed class NoPeers : IPeerCalls
 
     public TimeSpan? ConnectedFor(MemberId member) => Connected;
 
-    public PeerFeatures FeaturesOf(MemberId member)
-    {
-        OnFeaturesAsked?.Invoke();
-        return Features;
-    }
+    public PeerFeatures FeaturesOf(MemberId member) => PeerFeatures.All;
 }

@@ -43,31 +43,6 @@ public sealed class LargeRequestTests
             .BeInRange(0, RequestSizes.FrameBytesMax - PeerCodec.AroundOneEntryBytesMax);
     }
 
-    /// <summary>
-    /// In a rolling upgrade, an entry that is too large for an older member would block all later entries to that
-    /// member.
-    /// </summary>
-    [Fact]
-    public void MemberThatTakesSmallerFrames_LargeRequestIsRefused_WritesGoOn()
-    {
-        // The array costs no physical memory, because a refused command is never read.
-        var large = new byte[RequestSizes.FormerFrameBytesMax];
-        var cluster = TestCluster.Found(3, seed: 2, options => options with { CommandBytesMax = large.Length });
-        var former = cluster.Members.First(member => member != cluster.Leader()).Id;
-        cluster.Network.FrameBytesMax = member =>
-            member == former ? RequestSizes.FormerFrameBytesMax : RequestSizes.FrameBytesMax;
-        foreach (var member in cluster.Members.Where(member => member.Id != former))
-        {
-            cluster
-                .Await(member, member.Call((node, id) => node.TryPropose(id, large)))
-                .Error.Should()
-                .Be(EtcdErrors.RequestTooLarge);
-            cluster.AwaitOk(member, member.Put("small", "value"));
-        }
-
-        cluster.UntilConverged();
-    }
-
     [Fact]
     public void LargeCommand_WithoutALeader_WaitsAlone()
     {

@@ -204,7 +204,6 @@ public sealed class RepairDriverTests
                 {
                     IsConnected = true,
                     Agreement = Agreement.Agrees,
-                    ChecksItself = true,
                     Digest = [],
                 };
                 _driver.OnSurveyed([donor]);

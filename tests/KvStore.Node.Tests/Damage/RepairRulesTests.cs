@@ -9,8 +9,6 @@ public sealed class RepairRulesTests
     private const string MayBeWrong = "its data may be wrong";
     private const string Differed = "its data was seen to differ from this member's";
     private const string NotCompared = "its data has not been compared with that of the other members yet";
-    private const string NoWitness =
-        "its release does not check its data, and no other voter is known to agree with it; start the others";
 
     private static readonly OwnStoreFacts _sound = new()
     {
@@ -134,51 +132,29 @@ public sealed class RepairRulesTests
 
     /// <summary>The donor's digest is 1. Each digit is the digest of another voter, or 0 if it has none.</summary>
     [Theory]
-    [InlineData(true, 'u', "0", null)]
-    [InlineData(true, 'd', "0", Differed)]
-    [InlineData(true, 'd', "100", Differed)]
-    [InlineData(true, 'd', "1", null)]
-    [InlineData(false, 'd', "2", Differed)]
-    [InlineData(false, 'a', "0", null)]
-    [InlineData(false, 'a', "2", null)]
-    [InlineData(false, 'a', "222", MayBeWrong)]
-    [InlineData(false, 'u', "", null)]
-    [InlineData(false, 'u', "0", NoWitness)]
-    [InlineData(false, 'u', "2", NoWitness)]
-    [InlineData(false, 'u', "1", null)]
-    [InlineData(false, 'u', "100", NotCompared)]
-    public void Peer_IsAsked_UnlessItHasDiffered_OrItsOlderReleaseLacksWitnesses(
-        bool checksItself,
-        char agreement,
-        string digests,
-        string? refusal
-    )
+    [InlineData('u', "0", null)]
+    [InlineData('a', "2", null)]
+    [InlineData('d', "0", Differed)]
+    [InlineData('d', "2", Differed)]
+    [InlineData('d', "100", Differed)]
+    [InlineData('d', "1", null)]
+    public void Peer_IsAsked_UnlessItHasDiffered_AndHasNoMajority(char agreement, string digests, string? refusal)
     {
-        var donor = Peer(1, digest: 1) with { ChecksItself = checksItself, Agreement = AgreementOf(agreement) };
+        var donor = Peer(1, digest: 1) with { Agreement = AgreementOf(agreement) };
         var others = digests.Select(static (digit, i) => Peer(2 + i, (uint)(digit - '0')));
 
         RepairRules.RefusalToAsk(donor, [donor, .. others]).Should().Be(refusal);
     }
 
     [Fact]
-    public void ThirdMember_OfAnOlderRelease_IsAsked_IfTheSecondIsStorelessToo()
-    {
-        var third = Peer(1, digest: 1) with { ChecksItself = false };
-        var second = Peer(2, digest: 0) with { IsStoreless = true };
-
-        RepairRules.RefusalToAsk(third, [third, second]).Should().BeNull();
-        RepairRules.RefusalToAsk(second, [third, second]).Should().Be("it waits for a store, too");
-    }
-
-    [Fact]
     public void Learner_IsNoWitness()
     {
-        var donor = Peer(1, digest: 1) with { ChecksItself = false };
+        var donor = Peer(1, digest: 1) with { Agreement = Agreement.Differs };
 
         RepairRules
             .RefusalToAsk(donor, [donor, Peer(2, digest: 2), Peer(3, digest: 1) with { IsLearner = true }])
             .Should()
-            .Be(NoWitness);
+            .Be(Differed);
     }
 
     [Fact]
@@ -189,6 +165,10 @@ public sealed class RepairRulesTests
 
         RepairRules.RefusalToAsk(donor, [donor, other]).Should().StartWith("it differs from another member now");
     }
+
+    [Fact]
+    public void Peer_ThatIsStoreless_IsNotAsked() =>
+        RepairRules.RefusalToAsk(Peer(1, 0) with { IsStoreless = true }, []).Should().Be("it waits for a store, too");
 
     [Fact]
     public void Peer_ThatIsNotConnected_IsNotAsked() =>
@@ -218,7 +198,6 @@ public sealed class RepairRulesTests
         {
             IsConnected = true,
             Agreement = Agreement.Unknown,
-            ChecksItself = true,
             Digest = digest == 0 ? [] : [new DigestPoint(new LogIndex(8), digest)],
         };
 }

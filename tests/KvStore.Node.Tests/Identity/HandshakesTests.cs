@@ -190,7 +190,6 @@ public sealed class HandshakesTests
 
     [Theory]
     [InlineData(Platform.PeerRefusal.Removed, true)]
-    [InlineData(Platform.PeerRefusal.RemovedOrLeftBehind, false)]
     [InlineData(Platform.PeerRefusal.LeftBehind, false)]
     public void Removal_IsStoredOnlyIfTheOwnClusterConfirmsIt(Platform.PeerRefusal answer, bool isStored)
     {
@@ -316,11 +315,8 @@ public sealed class HandshakesTests
         Run(First, old);
         Both(restored[0], old[2]).Should().Be((OtherHistory, OtherHistory));
         Both(restored[0], upgraded[2]).Should().Be((OtherHistory, OtherHistory));
-        restored[0].MeetOlderRelease(old[2]).Should().Be(OtherHistory);
         Run(Second, restored);
         Both(restored[0], old[2]).Should().Be((OtherHistory, OtherHistory));
-        // A known member of the restored cluster is still admitted after a downgrade to the older release.
-        restored[0].MeetOlderRelease(restored[2]).Should().Be(Admitted);
     }
 
     [Fact]
@@ -411,14 +407,12 @@ public sealed class HandshakesTests
     }
 
     [Fact]
-    public void HistoryId_IsProposedByTheFirstLeader_UnlessAnOlderReleaseRuns()
+    public void HistoryId_IsProposedByTheFirstLeader()
     {
         var members = Found(3, _prng);
         (members[0].Known.MayProposeHistory(members[0].Status), members[0].MayProposeAsLeader())
             .Should()
             .Be((false, true));
-        members[0].MeetOlderRelease(members[1]);
-        members[0].MayProposeAsLeader().Should().BeFalse();
     }
 
     /// <summary>

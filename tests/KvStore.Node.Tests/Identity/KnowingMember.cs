@@ -158,8 +158,6 @@ internal sealed class KnowingMember
     /// <summary>Returns whether this member admits the other member's connection, or why it does not.</summary>
     public PeerVerdict Meet(KnowingMember other) => Known.Meet(other.Id, other.Known.Introduce(other.Status), Status);
 
-    public PeerVerdict MeetOlderRelease(KnowingMember other) => Known.Meet(other.Id, peer: null, Status);
-
     public bool MayProposeAsLeader() => Known.MayProposeHistory(Status with { Role = NodeRole.Leader });
 
     private static IEnumerable<MemberId> Ids(int count) =>

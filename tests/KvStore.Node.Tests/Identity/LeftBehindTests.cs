@@ -31,7 +31,6 @@ public sealed class LeftBehindTests
         {
             var alone = cluster[0].GoOnAlone(isForced).Restart();
             alone.Meet(cluster[1]).Should().Be(PeerVerdict.LeftBehind);
-            alone.MeetOlderRelease(cluster[1]).Should().Be(PeerVerdict.LeftBehind);
         }
     }
 
@@ -76,19 +75,17 @@ public sealed class LeftBehindTests
         Found(3, _prng)[1].Meet(restored[0]).Should().Be(PeerVerdict.OwnDirectoryIsNew);
     }
 
-    [Theory]
-    [InlineData(PeerRefusal.LeftBehind)]
-    [InlineData(PeerRefusal.RemovedOrLeftBehind)]
-    public void Member_ThatWasLeftBehind_RunsOn_AndServesUnlessItStaysWithoutALeader(PeerRefusal refusal)
+    [Fact]
+    public void Member_ThatWasLeftBehind_RunsOn_AndServesUnlessItStaysWithoutALeader()
     {
         var members = Found(3, _prng);
         var known = members[0].Known;
         var started = members[0].Status;
         var now = default(Instant) + TimeSpan.FromMinutes(1);
         known.Answers.IsLeftBehind(started, now, _patience).Should().BeFalse();
-        known.Answers.OnAnswer(members[2].Id, refusal);
+        known.Answers.OnAnswer(members[2].Id, PeerRefusal.LeftBehind);
 
-        known.Answers.RemovalOf(started).Should().Be(Removal.None);
+        known.Answers.IsRemoved(started).Should().BeFalse();
         known.Answers.IsLeftBehind(started, now, _patience).Should().BeTrue();
         known.Answers.IsLeftBehind(started with { Leader = members[1].Id }, now, _patience).Should().BeFalse();
         var electing = started with { LeaderLostAt = now };
@@ -99,28 +96,11 @@ public sealed class LeftBehindTests
     }
 
     [Fact]
-    public void RemovalByAnOlderRelease_Counts_OnlyIfTheOtherVotersAreNoMajority()
-    {
-        var members = Found(3, _prng);
-        var known = members[0].Known;
-        var replica = new Member { Id = new MemberId(4), IsLearner = true };
-        var status = members[0].Status with { Members = [.. members[0].Status.Members, replica] };
-        known.Answers.OnAnswer(replica.Id, PeerRefusal.RemovedOrLeftBehind);
-        known.Answers.OnAnswer(members[1].Id, PeerRefusal.RemovedOrLeftBehind);
-        known.Answers.RemovalOf(status).Should().Be(Removal.None);
-
-        known.Answers.OnAnswer(members[2].Id, PeerRefusal.RemovedOrLeftBehind);
-        known.Answers.RemovalOf(status).Should().Be(Removal.Reported);
-        known.Answers.RemovalOf(status with { Leader = new MemberId(5) }).Should().Be(Removal.None);
-        known.Answers.RemovalOf(status with { CommitIndex = status.AppliedIndex.Next }).Should().Be(Removal.None);
-    }
-
-    [Fact]
     public void RemovalByTheOwnCluster_NeedsOneAnswer()
     {
         var members = Found(3, _prng);
         members[0].Known.Answers.OnAnswer(members[1].Id, PeerRefusal.Removed);
-        members[0].Known.Answers.OnAnswer(members[1].Id, PeerRefusal.RemovedOrLeftBehind);
-        members[0].Known.Answers.RemovalOf(members[0].Status).Should().Be(Removal.Confirmed);
+        members[0].Known.Answers.OnAnswer(members[1].Id, PeerRefusal.Other);
+        members[0].Known.Answers.IsRemoved(members[0].Status).Should().BeTrue();
     }
 }

@@ -105,13 +105,15 @@ public sealed class StartRulesTests
         Decide(answers, facts).Should().Contain(expected);
 
     [Theory]
-    [InlineData("older older", "published late allow", "an older release runs on m2, m3")]
-    [InlineData("leader older", "published late", "an older release runs on m3")]
-    [InlineData("older empty", "allow", "an older release")]
-    [InlineData("older older", "removed", "an older release")]
-    [InlineData("older older", "added learner", "[join]")]
-    public void BesideAnOlderRelease_OnlyAnAddedMemberStarts(string answers, string facts, string expected) =>
-        Decide(answers, facts).Should().Contain(expected);
+    [InlineData("leader older", "published late", "member m3 runs a release before 0.2.2174")]
+    [InlineData("older empty", "allow", "member m2 runs a release before 0.2.2174")]
+    [InlineData("older silent", "Existing added", "[exit] member m2 runs a release before 0.2.2174")]
+    [InlineData("older empty", "New published", "[exit] member m2 runs a release before 0.2.2174")]
+    public void BesideAReleaseThatIsTooOld_NothingStartsOrIsReplaced_AndNoFenceIsRaised(string answers, string facts, string expected)
+    {
+        Decide(answers, facts).Should().StartWith(expected);
+        StartRules.Decide(FactsOf(answers, facts), stored: null).Fence.Should().BeNull();
+    }
 
     [Theory]
     [InlineData("leader data", "", true)]
@@ -132,7 +134,6 @@ public sealed class StartRulesTests
     [InlineData("data+met silent", "New", "[fence] member")]
     [InlineData("data+other silent", "New", "cluster ID mismatch")]
     [InlineData("data silent", "Existing added", "[join]")]
-    [InlineData("older silent", "Existing added", "[join]")]
     [InlineData("data+met silent", "Existing added", "[fence] member")]
     [InlineData("data silent", "Existing", "[exit] member")]
     [InlineData("data data", "Existing removed", "it is asking")]
@@ -222,7 +223,7 @@ public sealed class StartRulesTests
         var own = OwnRecord(founding, others, facts);
         var members = others.Concat(FurtherRecords(own, facts)).ToList();
         var active = others
-            .Where((_, i) => answers[i] is ["data" or "leader" or "older", ..] && !answers[i].Contains("sick"))
+            .Where((_, i) => answers[i] is ["data" or "leader", ..] && !answers[i].Contains("sick"))
             .ToList();
         if (facts.Contains("active"))
             active.Add(own);

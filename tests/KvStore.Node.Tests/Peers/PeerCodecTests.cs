@@ -24,12 +24,8 @@ public sealed class PeerCodecTests
         }
     }
 
-    /// <summary>
-    /// A proposal that is valid in only one term sets flag 8, because releases up to 0.2 refuse flags above 3. Those
-    /// releases would otherwise ignore the term, and might append the command in another term.
-    /// </summary>
     [Fact]
-    public void Proposal_ForOneTerm_HasAFlagThatOlderReleasesRefuse()
+    public void Proposal_ForOneTerm_HasItsFlagOnTheWire()
     {
         const int FlagsAt = 26;
         var proposal = new RaftMessage

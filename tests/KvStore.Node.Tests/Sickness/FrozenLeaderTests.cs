@@ -51,21 +51,6 @@ public sealed class FrozenLeaderTests
         followers[0].Get("a").Should().Be("later");
     }
 
-    /// <summary>
-    /// A frozen leader of an older release may pass a follower's write to the new leader when it resumes. If the
-    /// follower resent the write too, it could be applied twice.
-    /// </summary>
-    [Fact]
-    public void Write_PassedToAFrozenLeaderOfAnOlderRelease_IsNotRepeated()
-    {
-        var (cluster, leader, followers) = SickMemberTests.Three();
-        cluster.Network.Features = static _ => PeerFeatures.None;
-        leader.Process.Pause(_frozen);
-        followers[0].Put("a", "new");
-        cluster.Run(_frozen - TimeSpan.FromSeconds(1));
-        followers[0].Get("a").Should().Be("old");
-    }
-
     [Fact]
     public void Read_PassedToAFrozenLeader_IsAnsweredByTheNextOne()
     {

@@ -205,20 +205,6 @@ public sealed class SickMemberTests
         cluster.Await(leader, leader.Put("b", "1")).Error.Should().Be(EtcdErrors.TooManyRequests);
     }
 
-    /// <summary>
-    /// A leader of an older release would reject a heartbeat response in which a follower reports that it hangs, and so
-    /// lose its quorum.
-    /// </summary>
-    [Fact]
-    public void Follower_ThatHangs_DoesNotTellALeaderOfAnOlderRelease()
-    {
-        var (cluster, leader, followers) = Three();
-        cluster.Network.Features = static _ => PeerFeatures.None;
-        followers[0].Process.Hang(_minute, "apply");
-        cluster.Run(_noticed);
-        leader.Status.Peers.Should().HaveCount(3).And.OnlyContain(static peer => peer.RecentlyActive);
-    }
-
     internal static (TestCluster Cluster, TestMember Leader, TestMember[] Followers) Three(
         Func<NodeOptions, NodeOptions>? configure = null
     )

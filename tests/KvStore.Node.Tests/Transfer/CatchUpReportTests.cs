@@ -141,16 +141,6 @@ public sealed class CatchUpReportTests
     }
 
     [Fact]
-    public void Member_OfAnOlderRelease_IsMeasured_AndGetsNoReport()
-    {
-        var scene = Behind(CatchUpStage.Snapshot, keys: 100, valueBytes: 10_000, LinkRate);
-        scene.Cluster.Network.Features = static _ => LateMember.FormerFeatures;
-        scene.Cluster.Run(TimeSpan.FromSeconds(4));
-        Report(scene.Leader).BytesDone.Should().BePositive();
-        scene.Link.Sent.Should().NotContain(static sent => sent.Frame.ToArray()[0] == (byte)PeerFrameKind.CatchUp);
-    }
-
-    [Fact]
     public void Report_HasAllFacts()
     {
         var facts = new CatchUp(new MemberId(0xAB), CatchUpStage.Snapshot)

@@ -9,10 +9,6 @@ namespace KvStore.Node.Tests;
 /// </summary>
 internal sealed class LateMember
 {
-    /// <summary>The features that the last release without compressed snapshots announces.</summary>
-    public const PeerFeatures FormerFeatures =
-        PeerFeatures.Health | PeerFeatures.ProposalsInTerm | PeerFeatures.RenewalGroups;
-
     private readonly Dictionary<TestMember, Uplink> _uplinks = [];
     private readonly Prng _random = new(1);
 

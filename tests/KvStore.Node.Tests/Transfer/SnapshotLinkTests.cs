@@ -10,7 +10,6 @@ public sealed class SnapshotLinkTests
 {
     private const int PartKindAt = 25;
     private const byte PlainChunkKind = 2;
-    private const byte LastFormerPartKind = 5;
 
     private static readonly string _text = string.Concat(Enumerable.Repeat("apiVersion: v1, kind: Pod; ", 400));
 
@@ -65,43 +64,6 @@ public sealed class SnapshotLinkTests
         scene.UntilCaughtUp();
 
         scene.Link.SnapshotBytes.Should().BeLessThan(StoreBytes / 7, "the values compress to a twelfth");
-    }
-
-    [Fact]
-    public void Snapshot_ForAnOlderRelease_HasOnlyTheFormerParts()
-    {
-        var scene = new LateMember(LateMember.ShortLog);
-        scene.Cluster.Network.Features = static _ => LateMember.FormerFeatures;
-        scene.Write(100, () => _text);
-        var isFull = true;
-        scene.Late.StoreOptions.BeforeCall = call =>
-        {
-            if (isFull && call == Simulation.StoreCall.Write && scene.Count(TraceKind.SnapshotSendStarted) > 0)
-                throw new StorageException(StorageFailure.NoSpace, "full");
-        };
-        scene.Late.Start();
-        scene.Cluster.Until(() => scene.Count(TraceKind.SnapshotSendFinished) > 0, "a refusal");
-        isFull = false;
-        scene.UntilCaughtUp();
-        scene.Link.SnapshotBytes.Should().BeGreaterThan(100 * _text.Length);
-        scene
-            .Link.Sent.Concat(scene.LinkOf(scene.Late).Sent)
-            .Where(static sent => sent.Channel == PeerChannel.Snapshot)
-            .Max(static sent => sent.Frame.Span[PartKindAt])
-            .Should()
-            .Be(LastFormerPartKind);
-    }
-
-    [Fact]
-    public void Member_BackWithAnOlderReleaseMidway_GetsAPlainSnapshotAtOnce()
-    {
-        var scene = Midway();
-        scene.Cluster.Isolate(scene.Late);
-        scene.Cluster.Network.Features = static _ => LateMember.FormerFeatures;
-        scene.Cluster.Run(TimeSpan.FromSeconds(1));
-        scene.Count(TraceKind.SnapshotSendFinished).Should().Be(1);
-        scene.Cluster.Network.Heal();
-        scene.UntilCaughtUp();
     }
 
     [Theory]

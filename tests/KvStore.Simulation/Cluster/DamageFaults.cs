@@ -59,7 +59,6 @@ public sealed class DamageFaults
             ["a fetch failed: its data has not been compared with that of the other members yet"] = 20,
             ["a fetch failed: this member's own store can be read again"] = 14,
             ["a donor was not asked: was seen to differ"] = 25,
-            ["a donor was not asked: its release does not check"] = 6,
             ["the member that differs was asked for its store"] = 4,
             ["DamagedStoreRemoved"] = 1,
             ["StoreUnlisted"] = 35,
@@ -83,14 +82,11 @@ public sealed class DamageFaults
             ScrubStepBytes = 1 << (int)chance.Between(10, 16),
         };
 
-    /// <summary>Call this before the founders start. In some runs, one differs, or some run an older release.</summary>
+    /// <summary>Call this before the founders start. In some runs, one differs.</summary>
     internal void PrepareFounders()
     {
         if (World.Chance.Chance(1, 3))
             Differing.GiveTo(_run.AnyMember());
-        var older = _run.Active.Where(_ => World.Chance.Chance(1, 6)).Select(static member => member.Id).ToHashSet();
-        _run.Network.Features = member =>
-            older.Contains(member) ? PeerFeatures.All & ~PeerFeatures.ComparedDonors : PeerFeatures.All;
     }
 
     /// <summary>Gives the cluster's history its ID, as the leader's gate would.</summary>

@@ -15,7 +15,6 @@ internal sealed class DifferingData(NodeRun run)
     private readonly HashSet<(MemberId Member, MemberId Voter)> _seen = [];
     private readonly HashSet<(SimulatedProcess Donor, MemberId Asker)> _asked = [];
     private readonly HashSet<MemberId> _forgetful = [];
-    private readonly HashSet<MemberId> _storeless = [];
 
     /// <summary>The voters that the odd member has seen as a majority against it.</summary>
     private readonly HashSet<MemberId> _majority = [];
@@ -113,8 +112,6 @@ internal sealed class DifferingData(NodeRun run)
             run.World.Fail($"DAMAGE-8: member {member.Id} is outvoted, and sends its store to {to}");
     }
 
-    public void OnSeenStoreless(MemberId member) => _storeless.Add(member);
-
     /// <summary>A disk that fails calls, or is full, may lose what its member has seen.</summary>
     public void OnDiskFault(NodeMember member) => _forgetful.Add(member.Id);
 
@@ -123,7 +120,7 @@ internal sealed class DifferingData(NodeRun run)
     /// <summary>
     /// The odd member may give its store only if nobody can know better, and nobody is left to compare with.
     /// </summary>
-    public void OnAsked(NodeMember donor, NodeMember asker, bool isOlder, bool gives)
+    public void OnAsked(NodeMember donor, NodeMember asker, bool gives)
     {
         _asked.Add((donor.Process!, asker.Id));
         if (donor != _odd || _hasMoved)
@@ -136,10 +133,9 @@ internal sealed class DifferingData(NodeRun run)
             .Where(member => !member.IsLearner && member.Id != donor.Id)
             .Select(static member => member.Id)
             .ToList();
-        bool NeedsStore(MemberId voter) =>
-            isOlder ? voter == asker.Id || _storeless.Contains(voter) : _asked.Contains((donor.Process!, voter));
+        bool NeedsStore(MemberId voter) => _asked.Contains((donor.Process!, voter));
 
-        if (Remembers(asker.Id, donor.Id) || (!isOlder && voters.Exists(voter => Remembers(donor.Id, voter))))
+        if (Remembers(asker.Id, donor.Id) || voters.Exists(voter => Remembers(donor.Id, voter)))
             run.World.Fail($"DAMAGE-5: member {donor.Id} was seen to differ, and gives its store to {asker.Id}");
         else if (!voters.TrueForAll(NeedsStore))
             run.World.Fail($"DAMAGE-5: member {donor.Id} gives its store to {asker.Id} before it is compared");

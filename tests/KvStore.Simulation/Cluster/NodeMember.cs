@@ -398,8 +398,6 @@ internal sealed class NodeMember : IReplies<Reply>
             return true;
         }
 
-        public int FrameBytesMax(MemberId member) => network.FrameBytesMax(member);
-
         public PeerFeatures FeaturesOf(MemberId member) => network.FeaturesOf(member);
 
         public int PriorityOf(MemberId member) => network.PriorityOf(member);

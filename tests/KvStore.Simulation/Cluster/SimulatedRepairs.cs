@@ -114,14 +114,11 @@ internal sealed class SimulatedRepairs
         var id = listed.Id;
         var peer = Reach(id);
         var isStoreless = _run.Active.Any(other => other.Id == id && other.Repairs is { IsStoreless: true });
-        if (isStoreless)
-            Differing.OnSeenStoreless(id);
         return new DonorFacts(id)
         {
             IsConnected = peer is not null || isStoreless,
             IsStoreless = isStoreless,
             Agreement = _agreements.With(id),
-            ChecksItself = _run.Network.Features(id).HasFlag(PeerFeatures.ComparedDonors),
             Digest = peer is null ? [] : Differing.DigestOf(peer),
             IsLearner = listed.IsLearner,
             IsLeader = _member.Node?.Status.Leader == id,
@@ -142,17 +139,9 @@ internal sealed class SimulatedRepairs
     /// <summary>Returns this member's refusal, or null if it sends its store.</summary>
     private string? Answer(NodeMember asker)
     {
-        var isOlder = !_run.Network.Features(_member.Id).HasFlag(PeerFeatures.ComparedDonors);
-        var refusal = isOlder ? AnswerAsOlderRelease(_member.Node!, asker.Id) : _donor!.TrySend(asker.Id);
-        Differing.OnAsked(_member, asker, isOlder, gives: refusal is null);
+        var refusal = _donor!.TrySend(asker.Id);
+        Differing.OnAsked(_member, asker, gives: refusal is null);
         return refusal;
-    }
-
-    /// <summary>At worst, such a release has not yet compared its data.</summary>
-    private static string? AnswerAsOlderRelease(KvNode node, MemberId asker)
-    {
-        var request = new NodeRequest.SendStore(asker, node.Status.Term);
-        return node.Damage is null && node.TryAsk(RequestId.None, request) ? null : "an older release refuses";
     }
 
     private void CountFailedFetch()
@@ -167,7 +156,7 @@ internal sealed class SimulatedRepairs
 
     private void CountRefusals(string problem)
     {
-        string[] refusals = ["was seen to differ", "its release does not check", "repairs within a week"];
+        string[] refusals = ["was seen to differ", "repairs within a week"];
         foreach (var refusal in refusals.Where(refusal => problem.Contains(refusal, StringComparison.Ordinal)))
             World.Sometimes($"a donor was not asked: {refusal}");
     }

@@ -59,10 +59,9 @@ internal sealed class SimulatedGate
     /// <summary>If the member was removed, stores that, and returns true.</summary>
     public bool TryLeave()
     {
-        if (_gate.Removal == Removal.None)
+        if (!_gate.TryFenceAsRemoved())
             return false;
-        if (_gate.TryFenceAsRemoved())
-            Save();
+        Save();
         return true;
     }
 

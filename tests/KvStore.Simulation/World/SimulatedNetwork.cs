@@ -28,9 +28,6 @@ public sealed class SimulatedNetwork
     /// <summary>The largest frame that each member takes.</summary>
     public Func<MemberId, int> FrameBytesMax { get; set; } = static _ => RequestSizes.FrameBytesMax;
 
-    /// <summary>The protocol features that each member announces.</summary>
-    public Func<MemberId, PeerFeatures> Features { get; set; } = static _ => PeerFeatures.All;
-
     /// <summary>The leader priority that each member announces.</summary>
     public Func<MemberId, int> Priorities { get; set; } = static _ => LeaderPriority.Default;
 
@@ -194,9 +191,7 @@ public sealed class SimulatedNetwork
             return true;
         }
 
-        public int FrameBytesMax(MemberId member) => network.FrameBytesMax(member);
-
-        public PeerFeatures FeaturesOf(MemberId member) => network.Features(member);
+        public PeerFeatures FeaturesOf(MemberId member) => PeerFeatures.All;
 
         public int PriorityOf(MemberId member) => network.Priorities(member);
 

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Node;
@@ -44,8 +45,8 @@ internal sealed class HistoryGate : IPeerGate
 
     public RivalMembers Rivals { get; }
 
-    /// <summary>The result of <see cref="PeerGate.Removal"/> at the last tick or connection.</summary>
-    public Removal Removal { get; private set; }
+    /// <summary>The result of <see cref="PeerGate.IsRemoved"/> at the last tick or connection.</summary>
+    public bool IsRemoved { get; private set; }
 
     /// <summary>The value of <see cref="PeerGate.History"/> at the last tick.</summary>
     public ulong History { get; private set; }
@@ -130,22 +131,18 @@ internal sealed class HistoryGate : IPeerGate
         return answer;
     }
 
-    /// <summary>
-    /// Stores this member's removal as a fence. False if only peers of older releases report the removal, because such
-    /// a peer also says "removed" after it was forced into a new cluster.
-    /// </summary>
-    public async Task<bool> TryFenceAsRemovedAsync()
+    /// <summary>Stores this member's removal as a fence.</summary>
+    public async Task FenceAsRemovedAsync()
     {
         long changes;
         lock (_lock)
         {
             if (!_gate.TryFenceAsRemoved())
-                return false;
+                return;
             changes = _gate.Changes;
         }
 
         await TrySaveAsync(changes, CancellationToken.None);
-        return true;
     }
 
     public void OnAnswer(MemberId peer, PeerAnswer answer)
@@ -157,11 +154,7 @@ internal sealed class HistoryGate : IPeerGate
             ActOnChanges();
         }
 
-        // A peer of an older release also refuses this member as "removed" if that peer was recovered or forced into a
-        // new cluster without it. If this member has a leader and knows of no removal, assume that this happened.
-        var isWorking = _node.Status.HasLeader && Removal == Removal.None;
-        var isOfOlderRival = answer.Refusal == PeerRefusal.RemovedOrLeftBehind && isWorking;
-        if (IsOfRival(answer.Refusal) || isOfOlderRival)
+        if (IsOfRival(answer.Refusal))
             Rivals.OnHeard(peer, introduction);
     }
 
@@ -194,7 +187,7 @@ internal sealed class HistoryGate : IPeerGate
     /// </summary>
     private void ActOnChanges()
     {
-        Removal = _gate.Removal;
+        IsRemoved = _gate.IsRemoved;
         if (_gate.IsSaveDue)
             _ = SaveUpTo(_gate.Changes);
     }
@@ -259,7 +252,7 @@ internal sealed class HistoryGate : IPeerGate
 
     private static bool IsOfRival(PeerRefusal refusal) => refusal is PeerRefusal.LeftBehind or PeerRefusal.OtherHistory;
 
-    private PeerAnswer Answer(PeerVerdict verdict, MemberId from, Introduction? peer)
+    private PeerAnswer Answer(PeerVerdict verdict, MemberId from, Introduction peer)
     {
         PeerAnswer Refuse(string text) => PeerAnswer.Refuse(PeerJudge.RefusalFor(verdict), text);
 
@@ -292,10 +285,8 @@ internal sealed class HistoryGate : IPeerGate
         };
     }
 
-    private static string Describe(Introduction? member)
+    private static string Describe(Introduction member)
     {
-        if (member is null)
-            return "an older release";
         var history = member.History == 0 ? "no history ID yet" : $"history {member.History:x}";
         if (member.RestoredAt == 0)
             return history;
@@ -315,12 +306,12 @@ internal sealed class HistoryGate : IPeerGate
 
     public static string Encode(Introduction introduction) => Convert.ToBase64String(introduction.ToByteArray());
 
-    public static bool TryDecode(MemberId from, string? text, out Introduction? peer)
+    public static bool TryDecode(MemberId from, string? text, [NotNullWhen(true)] out Introduction? peer)
     {
         try
         {
             peer = text is null ? null : Introduction.Parser.ParseFrom(Convert.FromBase64String(text));
-            return peer is null || (peer.Member == from.Value && peer.Directory != 0);
+            return peer is not null && peer.Member == from.Value && peer.Directory != 0;
         }
         catch (Exception invalid) when (invalid is FormatException or InvalidProtocolBufferException)
         {

@@ -28,7 +28,7 @@ internal sealed class MemberExit(ServerParts parts, RunningMember member, TaskCo
         // A removal is also stored as a fence. Ignore the fence then, so that the removed member gets its grace period.
         if (_removedAt is null && member.Gate.Fence is { } fence)
             ending.TrySetException(new FencedException(fence, parts.Options.DataDirectory));
-        else if (member.Gate.Removal != Removal.None)
+        else if (member.Gate.IsRemoved)
             _removedAt ??= now;
         // A removed leader keeps running until the other members know about its removal (RAFT-16). Until then, they
         // might not have a majority without it.
@@ -38,12 +38,9 @@ internal sealed class MemberExit(ServerParts parts, RunningMember member, TaskCo
 
     private async Task ExitAsRemovedAsync()
     {
-        var isConfirmed = await member.Gate.TryFenceAsRemovedAsync();
-        var advice = isConfirmed
-            ? Remedies.AfterRemoval
-            : "keep its data directory unless you removed the member yourself, because members of an older release also say this after a recovery";
+        await member.Gate.FenceAsRemovedAsync();
         parts.Logger.Warn(
-            $"the member has been permanently removed from the cluster; {advice}",
+            $"the member has been permanently removed from the cluster; {Remedies.AfterRemoval}",
             ("data-dir", parts.Options.DataDirectory)
         );
         await Task.Delay(_removedGrace);

@@ -34,7 +34,7 @@ internal sealed class RivalMembers(ILogger logger, TimeProvider time)
         }
     }
 
-    /// <summary>Records a rival. Its introduction is null, or has no revision, if it runs an older release.</summary>
+    /// <summary>Records a rival. The introduction of a storeless one has no revision.</summary>
     public void OnHeard(MemberId member, Introduction? introduction)
     {
         var rival = introduction is { Revision: > 0 }
@@ -69,7 +69,5 @@ internal sealed class RivalMembers(ILogger logger, TimeProvider time)
     }
 }
 
-/// <summary>
-/// A member of another history. An older release tells neither its revision (0) nor of its leader (null).
-/// </summary>
+/// <summary>A member of another history. A storeless one tells neither revision (0) nor leader (null).</summary>
 internal readonly record struct Rival(MemberId Id, long Revision, bool? HasLeader);

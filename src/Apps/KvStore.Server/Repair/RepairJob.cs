@@ -90,15 +90,13 @@ internal sealed class RepairJob(
 
     private async Task<DonorFacts> FactsOfAsync(KnownPeer peer, CancellationToken stopping)
     {
-        var features = network.FeaturesOf(peer.Id);
         var calls = new ServerPeerCalls(network);
-        var digest = features.HasFlag(PeerFeatures.Digests) ? await DigestCall.AskAsync(calls, peer.Id, stopping) : [];
+        var digest = await DigestCall.AskAsync(calls, peer.Id, stopping);
         return new DonorFacts(peer.Id)
         {
             IsConnected = network.ConnectedFor(peer.Id) is not null,
             IsStoreless = digest.Count == 0 && await IsStorelessAsync(peer.Id, stopping),
             Agreement = agreements.With(peer.Id),
-            ChecksItself = features.HasFlag(PeerFeatures.ComparedDonors),
             Digest = digest,
             IsLearner = peer.IsLearner,
             IsLeader = peer.IsLeader,

@@ -109,6 +109,7 @@ internal sealed class EmptyStart
     private void OnDialled(PeerHandshake peer)
     {
         Volatile.Write(ref _quietSince, Stopwatch.GetTimestamp());
+        _survey.OnDialled(peer);
         // A founding member is asked anyway, and may advertise its URLs in another spelling than --initial-cluster.
         var isFounder = Facts.Founding is { } plan && plan.Members.Any(founder => founder.Id == peer.From);
         if (!isFounder && _member.MayBeOwnCluster(peer.Cluster.Value))

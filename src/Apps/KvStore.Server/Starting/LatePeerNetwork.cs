@@ -30,9 +30,6 @@ internal sealed class LatePeerNetwork : IPeerNetwork
     public bool TrySend(MemberId to, PeerChannel channel, ReadOnlyMemory<byte> frame) =>
         Volatile.Read(ref _network) is { } network && network.TrySend(to, channel, frame);
 
-    public int FrameBytesMax(MemberId member) =>
-        Volatile.Read(ref _network)?.FrameBytesMax(member) ?? RequestSizes.FrameBytesMax;
-
     public PeerFeatures FeaturesOf(MemberId member) =>
         Volatile.Read(ref _network)?.FeaturesOf(member) ?? PeerFeatures.None;
 

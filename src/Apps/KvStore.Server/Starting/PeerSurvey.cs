@@ -7,15 +7,14 @@ using KvStore.Node;
 using KvStore.PeerTransport;
 using KvStore.Platform;
 using KvStore.Protocol.Etcd;
-using KvStore.Protocol.Snapshots;
 using KvStore.Protocol.Starts;
 using Kind = KvStore.Protocol.Starts.MemberReport.Types.Kind;
 
 namespace KvStore.Server;
 
 /// <summary>
-/// Asks the peers of a starting process for their <see cref="MemberReport"/>. A peer may also run an older release, or
-/// etcd.
+/// Asks the peers of a starting process for their <see cref="MemberReport"/>. A peer may also run a release that is
+/// too old, or etcd.
 /// </summary>
 internal sealed class PeerSurvey(ServerOptions options)
 {
@@ -32,6 +31,9 @@ internal sealed class PeerSurvey(ServerOptions options)
 
     /// <summary>The peers to ask, by address. Each has an empty report, which stands for no answer.</summary>
     private readonly ConcurrentDictionary<string, AskedPeer> _known = new(StringComparer.Ordinal);
+
+    /// <summary>For each member that has dialled this process, whether it was too old then.</summary>
+    private readonly ConcurrentDictionary<ulong, bool> _isTooOld = new();
 
     /// <summary>This process's own peer URLs, sorted. The survey skips this address.</summary>
     public IReadOnlyList<string> OwnUrls { get; private init; } = [];
@@ -77,6 +79,13 @@ internal sealed class PeerSurvey(ServerOptions options)
             _known.TryAdd(peer.Address, peer with { Name = peer.Address });
     }
 
+    /// <summary>Notes a peer's release, which its handshake shows, and its report does not. Any thread.</summary>
+    public void OnDialled(PeerHandshake peer)
+    {
+        if (_isTooOld.Count < AddressesMax)
+            _isTooOld[peer.From.Value] = peer.IsTooOld;
+    }
+
     /// <summary>Asks each address once, also those that this round discovers.</summary>
     public async Task<IReadOnlyList<AskedPeer>> AskAllAsync(CancellationToken stop)
     {
@@ -103,6 +112,8 @@ internal sealed class PeerSurvey(ServerOptions options)
             peer = peer with { Error = HttpProxies.Explain(failure) };
         }
 
+        if (peer.HasLog && _isTooOld.GetValueOrDefault(peer.Report.Member))
+            peer.Report.Kind = Kind.OlderRelease;
         if (peer.HasLog)
             round.CancelAfter(TimeoutAfterData);
         foreach (var member in FollowsListOf(peer.Report) ? peer.Report.Members : [])
@@ -145,27 +156,10 @@ internal sealed class PeerSurvey(ServerOptions options)
         }
         catch (GrpcException older) when (older.Code == StatusCode.Unimplemented)
         {
+            // A storeless member lacks this call, too, and so counts as silent.
             var list = await CallAsync(PeerCallNames.Members, body: []);
-            return OfOlderRelease(MemberListResponse.Parser.ParseFrom(list.Span));
+            var header = MemberListResponse.Parser.ParseFrom(list.Span).Header;
+            return new MemberReport { Kind = Kind.OlderRelease, Cluster = header.ClusterId, Member = header.MemberId };
         }
     }
-
-    private static MemberReport OfOlderRelease(MemberListResponse list) =>
-        new()
-        {
-            Kind = Kind.OlderRelease,
-            Cluster = list.Header.ClusterId,
-            Member = list.Header.MemberId,
-            Members = { list.Members.Select(RecordOf) },
-        };
-
-    private static MemberRecord RecordOf(Member member) =>
-        new()
-        {
-            Id = member.ID,
-            Name = member.Name,
-            PeerUrls = { member.PeerURLs },
-            ClientUrls = { member.ClientURLs },
-            IsLearner = member.IsLearner,
-        };
 }

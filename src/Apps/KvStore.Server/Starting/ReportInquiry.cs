@@ -20,9 +20,8 @@ internal sealed class ReportInquiry(KvNode node, HistoryGate gate, NodeCalls cal
     public void Handle(PeerNetwork network)
     {
         network.Handle(PeerCallNames.Report, (_, body, ended) => AnswerAsync(body, ended), openToStrangers: true);
-        // Older releases ask for these two parts of the report.
+        // An emptied member of a release without reports learns from this list that it must not start anew.
         network.Handle(PeerCallNames.Members, (_, _, _) => new(ListMembers()), openToStrangers: true);
-        network.Handle(PeerCallNames.Serves, (_, _, _) => AnswerServesAsync(), openToStrangers: true);
     }
 
     private async ValueTask<ReadOnlyMemory<byte>> AnswerAsync(ReadOnlyMemory<byte> body, CancellationToken ended)
@@ -62,20 +61,12 @@ internal sealed class ReportInquiry(KvNode node, HistoryGate gate, NodeCalls cal
         return report;
     }
 
-    private async ValueTask<ReadOnlyMemory<byte>> AnswerServesAsync()
-    {
-        await ReportIfServingAsync();
-        return Header().ToByteArray();
-    }
-
     private ReadOnlyMemory<byte> ListMembers()
     {
         var members = node.Status.Members.Select(static member => member.ToMessage());
-        return new MemberListResponse { Header = Header(), Members = { members } }.ToByteArray();
+        var header = new ResponseHeader { ClusterId = node.Status.Cluster.Value, MemberId = node.Status.Self.Value };
+        return new MemberListResponse { Header = header, Members = { members } }.ToByteArray();
     }
-
-    private ResponseHeader Header() =>
-        new() { ClusterId = node.Status.Cluster.Value, MemberId = node.Status.Self.Value };
 
     /// <summary>
     /// True if a majority confirms a read. A leader without one steps down within two election timeouts.

@@ -102,10 +102,7 @@ internal sealed class TakeoverComparison(
                     return (false, null);
             }
 
-            // Back off. While the "no majority" alarm is raised, also wait until no connected member runs an older
-            // release: a rolling upgrade may take long, and each attempt reads the whole store.
-            do await Task.Delay(Math.Min(attempt, AttemptsMax) * _backoffStep, stopping);
-            while (HasNoMajorityAlarm && comparison.HasOlderMember);
+            await Task.Delay(Math.Min(attempt, AttemptsMax) * _backoffStep, stopping);
         }
     }
 

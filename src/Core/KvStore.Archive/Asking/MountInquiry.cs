@@ -16,7 +16,7 @@ internal sealed class MountInquiry(ArchivePlatform platform, ArchiveOptions opti
 
     /// <summary>
     /// True if another member knows of an archive in the directory. Null while answers are awaited, which takes at most
-    /// <see cref="ArchiveOptions.CheckInterval"/>. A member that is down, or runs an earlier release, knows of none.
+    /// <see cref="ArchiveOptions.CheckInterval"/>. A member that is down knows of none.
     /// </summary>
     public bool? Poll(NodeStatus status)
     {

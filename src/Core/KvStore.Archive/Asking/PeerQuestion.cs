@@ -18,6 +18,6 @@ public sealed class PeerQuestion(MemberId to, ChangesQuestion question)
     /// <summary>Null while the call is under way.</summary>
     internal ChangesAnswer? Answer => _answer;
 
-    /// <summary>Pass null if the member gave no answer, as one of an earlier release does.</summary>
+    /// <summary>Pass null if the member gave no answer.</summary>
     public void End(ChangesAnswer? answer) => _answer = answer ?? new ChangesAnswer();
 }

@@ -4,8 +4,8 @@ namespace KvStore.Archive;
 
 /// <summary>
 /// The IDs of bases. In hexadecimal, an ID shows a serial number in eight decimal digits, and then eight random digits.
-/// So the parts of deleted bases sort before the parts of all others, where a listing can skip them. Earlier releases
-/// choose the whole ID at random.
+/// So the parts of deleted bases sort before the parts of all others, where a listing can skip them. In the archives
+/// of releases up to 0.2.1215, the whole ID is random.
 /// </summary>
 internal static class BaseIds
 {

@@ -73,7 +73,7 @@ public sealed record QueueDirectory(IFileSystem Files, string Path)
 
     /// <summary>
     /// The history (archive folder) that the queue's changes belong to; zero if that is unknown, or if they must not be
-    /// archived. An earlier release has not noted it. Then it is <paramref name="stored"/>, the history that the
+    /// archived. Queues of releases up to 0.2.1215 lack it. Then it is <paramref name="stored"/>, the history that the
     /// member's store names, or else the only history that this member is known to have archived to.
     /// </summary>
     internal ulong HistoryOfChanges(ulong stored)

@@ -7,7 +7,6 @@ namespace KvStore.Node;
 
 /// <summary>
 /// Stores the <see cref="PeerAgreements"/>. A failure stops nothing: without the file, no voter counts as compared.
-/// Older releases ignore it.
 /// </summary>
 /// <remarks>
 /// Each voter has a record of its ID (8 bytes), the verdict's index (8), and the verdict (1): 0 if it agrees, 1 if it

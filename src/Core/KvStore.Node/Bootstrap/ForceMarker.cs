@@ -7,8 +7,8 @@ namespace KvStore.Node;
 /// members that were added since, and with them the writes that only they had.
 /// </summary>
 /// <remarks>
-/// The empty file <c>member/forced</c> records that the flag has acted (is spent). Earlier releases do not write that
-/// file, but the newest of those releases stores in the identity file how many members had been removed when the flag
+/// The empty file <c>member/forced</c> records that the flag has acted (is spent). Directories of releases up to
+/// 0.2.1037 lack it, but that release has stored in the identity file how many members had been removed when the flag
 /// last acted. With such a count N, the flag is also spent, unless the file <c>member/armed-N</c> exists.
 /// </remarks>
 public sealed class ForceMarker(IFileSystem files, NodeOptions options)

@@ -19,8 +19,6 @@ public enum CatchUpProblem : byte
     NoProgress = 7,
     TooSlow = 8,
     LogGone = 9,
-
-    /// <summary>Needs <see cref="Platform.PeerFeatures.DamageReports"/>.</summary>
     LeaderDamaged = 10,
 }
 

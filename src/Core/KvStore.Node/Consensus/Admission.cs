@@ -73,8 +73,8 @@ internal sealed class Admission(
     /// True if a command forwarded by another member may enter the log: as far as this member knows, all members can
     /// apply it. A member of a newer release may forward commands that this member does not know.
     /// </summary>
-    public bool MayBeLogged(ReadOnlySpan<byte> command) =>
-        CommandFields.TryRead(command, out var fields) && fields.IsKnown && peers.CanTake(command.Length);
+    public static bool MayBeLogged(ReadOnlySpan<byte> command) =>
+        CommandFields.TryRead(command, out var fields) && fields.IsKnown;
 
     /// <summary>
     /// Passes a follower's command to raft, or holds it while no leader accepts it: its caller waits at the follower
@@ -156,7 +156,7 @@ internal sealed class Admission(
     {
         if (Closed is not null)
             return Closed;
-        if (command.Length > _options.CommandBytesMax || !peers.CanTake(command.Length))
+        if (command.Length > _options.CommandBytesMax)
             return EtcdErrors.RequestTooLarge;
         // An overloaded leader refuses its own clients, to keep room for the commands of followers. A leader that only
         // waits to measure a transaction is not overloaded.
@@ -208,10 +208,7 @@ internal sealed class Admission(
             return _wasOverloaded ? ProposeResult.Overloaded : null;
         }
 
-        var canBeRetried =
-            _raft.Role == RaftRole.Follower
-            && !proposal.Request.IsNone
-            && peers.Knows(_raft.Leader, PeerFeatures.ProposalsInTerm);
+        var canBeRetried = _raft.Role == RaftRole.Follower && !proposal.Request.IsNone;
         var command = _raft.Role == RaftRole.Leader ? dates.Dated(proposal.Command) : proposal.Command;
         var result = canBeRetried ? _raft.ForwardInTerm(command) : _raft.Propose(command);
         _wasOverloaded = result == ProposeResult.Overloaded;

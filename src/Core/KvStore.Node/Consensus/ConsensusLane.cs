@@ -368,7 +368,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         {
             if (entry.Kind == LogEntryKind.Membership && !entry.Data.IsEmpty)
                 _changes.AddForPeer(entry.Data, _peers.Members, _now);
-            else if (entry.Kind != LogEntryKind.Command || !_admission.MayBeLogged(entry.Data.Span))
+            else if (entry.Kind != LogEntryKind.Command || !Admission.MayBeLogged(entry.Data.Span))
                 Dropped(message.From, "a proposal that no member can apply");
             else
                 _admission.ProposeForPeer(message.From, entry.Data, onlyIn: message.LogTerm, _now);

@@ -40,7 +40,7 @@ internal sealed class MemberPublisher(
         var isAsConfigured = IsAsConfigured(member);
         // With a damaged store, each restart of the digest may fail again.
         var needsDigest = store.Applied.Digest.IsEmpty && damage.Cause is null;
-        // Once done, stay done, even if a snapshot from an older release later leaves this member without a digest.
+        // Once done, stay done, even if a snapshot later leaves this member without a digest.
         IsDone = isAsConfigured && cluster.Version.Length > 0 && (!needsDigest || IsDone);
         if (raft.Leader.IsNone)
             return null;

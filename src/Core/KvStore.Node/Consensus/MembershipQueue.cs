@@ -90,8 +90,8 @@ internal sealed class MembershipQueue(NodeOptions options, RaftCore raft, Member
 
     private ProposeResult Propose(RequestId request, MembershipRequest change, MemberTable members)
     {
-        // The member table counts read replicas as learners, as older releases do. So raise the command's limit by the
-        // number of replicas; zero means no limit.
+        // The member table counts read replicas as learners. So raise the command's limit by the number of replicas;
+        // zero means no limit.
         var learnersMax = change.IsReadReplica || change.IgnoresLearnerLimit ? 0 : options.LearnersMax;
         foreach (var member in members.Members)
             learnersMax += member.IsReadReplica && learnersMax is > 0 and < int.MaxValue ? 1 : 0;

@@ -71,26 +71,6 @@ internal sealed class PeerTable
         _gone.Clear();
     }
 
-    /// <summary>
-    /// True if every other member accepts a frame with this command. Members of older releases accept only smaller
-    /// frames, so they would never get the entry. Two such members out of three would stop all writes.
-    /// </summary>
-    public bool CanTake(int commandBytes)
-    {
-        var frameBytes = commandBytes + PeerCodec.AroundOneEntryBytesMax;
-        if (frameBytes <= RequestSizes.FormerFrameBytesMax)
-            return true;
-        foreach (var member in Members.Members)
-        {
-            if (member.Id != _self && _network.FrameBytesMax(member.Id) < frameBytes)
-                return false;
-        }
-
-        return true;
-    }
-
-    public bool Knows(MemberId member, PeerFeatures feature) => (_network.FeaturesOf(member) & feature) != 0;
-
     public void TellRemoved(MemberId member, PeerSender sender, Instant now)
     {
         if (_told.TryGetValue(member, out var last) && now < last + _removalNoticeInterval)

@@ -14,9 +14,6 @@ public sealed record DonorFacts(MemberId Id)
     /// <summary>The last comparison of the peer's data with that of the member that asks.</summary>
     public required Agreement Agreement { get; init; }
 
-    /// <summary>True if the peer's release follows <see cref="RepairRules.RefusalToGive"/>.</summary>
-    public required bool ChecksItself { get; init; }
-
     /// <summary>The peer's digest now. Empty if it has none, or does not answer.</summary>
     public required IReadOnlyList<DigestPoint> Digest { get; init; }
 

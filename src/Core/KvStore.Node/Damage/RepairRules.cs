@@ -136,22 +136,10 @@ public static class RepairRules
             return null;
         if (donor.Agreement == Agreement.Differs)
             return "its data was seen to differ from this member's";
-        var hasAgreed = donor.Agreement == Agreement.Agrees;
-        if (
-            hasAgreed
-            && witnesses.Exists(witness => witness.Agreement == Agreement.Agrees && Now(witness) == Agreement.Differs)
-        )
-            return "it differs from another member now, although both have agreed with this member";
-        if (donor.ChecksItself)
-            return null;
-
-        // An older release gives its store before it has compared it, so the member that asks must do that.
-        List<Agreement> tally = [.. witnesses.Where(static witness => !witness.IsStoreless).Select(Now)];
-        if (hasAgreed)
-            tally.Add(Agreement.Agrees);
-        return tally.Count == 0 || tally.Contains(Agreement.Agrees)
-            ? RefusalByTally(tally, donorVotes, hasAgreed)
-            : "its release does not check its data, and no other voter is known to agree with it; start the others";
+        var contradicts =
+            donor.Agreement == Agreement.Agrees
+            && witnesses.Exists(witness => witness.Agreement == Agreement.Agrees && Now(witness) == Agreement.Differs);
+        return contradicts ? "it differs from another member now, although both have agreed with this member" : null;
     }
 
     /// <summary>Followers come first, because the leader has the most work, and learners are often far away.</summary>

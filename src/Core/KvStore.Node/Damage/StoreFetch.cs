@@ -134,7 +134,7 @@ public sealed class StoreFetch(MemberId donor, RepairCause cause, ulong history)
 
     /// <summary>
     /// True if a received store belongs to another founding or restore of the cluster. Indexes and terms cannot show
-    /// that. A store has no history ID if an older release has applied that ID; the handshake alone then decides.
+    /// that. A store has no history ID if 0.1.1 or 0.2.782 has applied that ID; the handshake alone then decides.
     /// </summary>
     internal bool IsOfOtherHistory(IOrderedStore received) =>
         history != 0 && StateTables.History(received) is not 0 and var other && other != history;

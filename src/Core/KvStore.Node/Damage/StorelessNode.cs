@@ -123,7 +123,7 @@ public sealed class StorelessNode : IRepairTarget, ILaneHandler<Action>, IDispos
     }
 
     /// <summary>Judges a peer as a running member does, but learns nothing from it, and raises no fence.</summary>
-    public PeerVerdict Judge(MemberId from, Introduction? peer) =>
+    public PeerVerdict Judge(MemberId from, Introduction peer) =>
         new PeerJudge(_record, _status, hasKeys: true).Judge(from, peer);
 
     /// <summary>Call this once per <see cref="NodeOptions.TickInterval"/>.</summary>

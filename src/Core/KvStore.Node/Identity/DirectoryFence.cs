@@ -56,7 +56,7 @@ public sealed class DirectoryFence(IFileSystem files, NodeOptions options)
         if (files.Exists(_withoutLog.Path))
             _withoutLog.Delete();
         var record = opened.IsNew ? null : _withLog.Read();
-        // The directory of a release without IDs gets a record that has nothing but its fence.
+        // A directory of 0.1.1 or 0.2.782 has no IDs, and gets a record that has nothing but its fence.
         var stored = opened.IsDescribedBy(record) || record is { Member: 0 } ? record!.Fence : null;
         var evidence = new FenceEvidence.OpenedLog(opened.LogEnd, options.ForcesNewCluster);
         SetStanding(FenceLifting.Remaining(stored, evidence));

@@ -118,12 +118,7 @@ public static class FenceRules
         IsRemoved(new MemberId(own.Member), own.History, peers) ? NewRemoval() : null;
 
     internal static Fence NewRemoval() =>
-        new()
-        {
-            Kind = FenceKind.Removed,
-            Reason = FenceReasons.Removed,
-            IsRemoved = true,
-        };
+        new() { Kind = FenceKind.Removed, Reason = FenceReasons.Removed };
 
     /// <summary>
     /// True if a peer has removed the member, and none still lists it. Only the directory's own history counts, unless
@@ -136,7 +131,7 @@ public static class FenceRules
         return !isListed && own.Exists(peer => peer.Report.Removed.Contains(member.Value));
     }
 
-    /// <summary>An older release shows that its cluster has had a leader only by published client URLs.</summary>
+    /// <summary>Published client URLs show that the cluster has had a leader.</summary>
     private static bool HasData(AskedPeer peer) =>
         peer.Kind == Kind.HasData || peer.Report.Members.Any(static member => member.ClientUrls.Count > 0);
 }

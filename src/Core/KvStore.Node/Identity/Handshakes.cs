@@ -11,14 +11,12 @@ namespace KvStore.Node;
 /// </summary>
 /// <remarks>
 /// A full introduction carries all that its sender knows, so the knowledge also reaches members that were down or
-/// joined later. An older release sends no introduction, so it can hardly be checked.
+/// joined later.
 /// </remarks>
 public sealed class Handshakes(IdentityRecord record)
 {
-    /// <summary>
-    /// The peers admitted since this process started, with their applied index; null for an older release.
-    /// </summary>
-    private readonly Dictionary<MemberId, LogIndex?> _heard = [];
+    /// <summary>The peers admitted since this process started, with their applied index.</summary>
+    private readonly Dictionary<MemberId, LogIndex> _heard = [];
 
     private readonly HashSet<MemberId> _diverged = [];
 
@@ -121,23 +119,21 @@ public sealed class Handshakes(IdentityRecord record)
     public PeerJudge JudgeAt(NodeStatus status) => new(record, status, HasKeys) { Admitted = _heard.Keys };
 
     /// <summary>
-    /// Judges a peer that connects and claims to be <paramref name="from"/>, and learns from it if it is admitted. An
-    /// older release sends no introduction, so <paramref name="peer"/> is null.
+    /// Judges a peer that connects and claims to be <paramref name="from"/>, and learns from it if it is admitted.
     /// </summary>
-    public PeerVerdict Meet(MemberId from, Introduction? peer, NodeStatus status)
+    public PeerVerdict Meet(MemberId from, Introduction peer, NodeStatus status)
     {
         var verdict = JudgeAndFence(from, peer, status);
         Answers.OnVerdict(from, verdict, status);
         if (verdict != PeerVerdict.Admitted || status.HasRemoved(from.Value))
             return verdict;
         if (_heard.Count < IdentityRecord.OthersMax || status.Lists(from.Value))
-            _heard[from] = peer is null ? null : new LogIndex(peer.Applied);
+            _heard[from] = new LogIndex(peer.Applied);
         var history = History;
-        if (peer is not null)
-            record.Learn(peer, status);
+        record.Learn(peer, status);
         Check.That(history == 0 || History == history, "a member stays in its history");
         Check.That(
-            History == 0 || peer is null or { History: 0 } || peer.History == History,
+            History == 0 || peer.History == 0 || peer.History == History,
             "a member learns only from its own history"
         );
         Check.That(
@@ -151,7 +147,7 @@ public sealed class Handshakes(IdentityRecord record)
     /// Judges a peer, and fences this member if it is the one at fault. Call this also with the introduction with which
     /// a peer has refused this member's directory. That peer may stop before it dials this member, or be unable to.
     /// </summary>
-    public PeerVerdict JudgeAndFence(MemberId from, Introduction? peer, NodeStatus status)
+    public PeerVerdict JudgeAndFence(MemberId from, Introduction peer, NodeStatus status)
     {
         Update(status);
         var judge = JudgeAt(status);
@@ -160,7 +156,7 @@ public sealed class Handshakes(IdentityRecord record)
             _diverged.Add(from);
         if (verdict == PeerVerdict.Admitted)
             _diverged.Remove(from);
-        if (peer is not null && FenceRulesAt(status).OfVerdict(verdict, peer, judge) is { } fence)
+        if (FenceRulesAt(status).OfVerdict(verdict, peer, judge) is { } fence)
             record.Raise(fence);
         return verdict;
     }
@@ -171,7 +167,7 @@ public sealed class Handshakes(IdentityRecord record)
     /// </summary>
     public bool TryFenceAsRemoved(NodeStatus status)
     {
-        if (Answers.RemovalOf(status) != Removal.Confirmed)
+        if (!Answers.IsRemoved(status))
             return false;
         record.Raise(FenceRules.NewRemoval());
         return true;
@@ -179,7 +175,7 @@ public sealed class Handshakes(IdentityRecord record)
 
     /// <summary>True if this member leads a cluster that has no history ID yet, and may propose one.</summary>
     /// <remarks>
-    /// An older release applies the entry with the ID but forgets the ID. After an upgrade, such a member must not
+    /// A store of 0.1.1 or 0.2.782 may have applied the entry with the ID, without keeping the ID. Its member must not
     /// propose a second ID. So unless this member has seen every entry since the founding, it waits until all other
     /// members have applied as far as its own log reached at startup. It proposes an ID only if it has learned none by
     /// then.
@@ -189,13 +185,12 @@ public sealed class Handshakes(IdentityRecord record)
         if (History != 0 || status.History != 0 || !status.IsLeader)
             return false;
         var others = status.Members.Select(static member => member.Id).Except([Opened.Self]).ToList();
-        var anyIsOlder = others.Exists(other => _heard.TryGetValue(other, out var applied) && applied is null);
-        var allAgree = others.TrueForAll(other => _heard.GetValueOrDefault(other) >= Opened.LogEnd);
+        var allAgree = others.TrueForAll(other => _heard.TryGetValue(other, out var applied) && applied >= Opened.LogEnd);
 
         // This process has seen every entry only if the member is a founder and had no leader before this start. A
         // founder is recognized by the entries in its initial log; a joining member's log is empty.
         var hasSeenAll = !Opened.HasHadLeader && Opened.LogEnd > LogIndex.Zero;
-        return !anyIsOlder && (hasSeenAll || allAgree);
+        return hasSeenAll || allAgree;
     }
 
     private RunningFenceRules FenceRulesAt(NodeStatus status) => new(record, status, hasAdmittedPeer: _heard.Count > 0);

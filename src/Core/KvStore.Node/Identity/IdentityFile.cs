@@ -10,7 +10,6 @@ namespace KvStore.Node;
 /// The file in which a member keeps its <see cref="IdentityRecord"/>: an <see cref="Introduction"/>, then its CRC-32C
 /// (4 bytes, little-endian). A new file is written, synced and renamed to replace the old one. One caller at a time.
 /// </summary>
-/// <remarks>The file is beside the directories of the log and the store, where older releases do not look.</remarks>
 public sealed class IdentityFile(IFileSystem files, NodeOptions options)
 {
     public const string NameWithoutLog = "fence";
@@ -49,7 +48,7 @@ public sealed class IdentityFile(IFileSystem files, NodeOptions options)
         );
     }
 
-    /// <summary>An older release shows the kind of a fence only by the fields that it sets.</summary>
+    /// <summary>Reads the fences of 0.2.1812, whose kind shows only in the fields that are set.</summary>
     private static Introduction WithFenceKind(Introduction stored)
     {
         if (stored.Fence is not { Kind: FenceKind.Unspecified } fence)

@@ -27,21 +27,7 @@ public sealed class PeerAnswers
     }
 
     /// <summary>What the log and the peers say about this member's removal. A removed member must stop.</summary>
-    /// <remarks>
-    /// A peer of an older release also answers "removed" if it has gone on alone. That answer counts only if so many
-    /// voters give it that the rest have no majority, so that stopping never ends a cluster that could work.
-    /// </remarks>
-    public Removal RemovalOf(NodeStatus status)
-    {
-        if (status.IsRemoved || _isRemovalConfirmed)
-            return Removal.Confirmed;
-        // While a starting member applies its log, its member list may lack voters that were added later.
-        if (status.HasLeader || status.AppliedIndex < status.CommitIndex)
-            return Removal.None;
-        return BlocksMajority(status, voter => _answers.GetValueOrDefault(voter) == PeerRefusal.RemovedOrLeftBehind)
-            ? Removal.Reported
-            : Removal.None;
-    }
+    public bool IsRemoved(NodeStatus status) => status.IsRemoved || _isRemovalConfirmed;
 
     /// <summary>
     /// True if this member has no leader and cannot get one, because too many voters have another cluster ID or history
@@ -60,9 +46,7 @@ public sealed class PeerAnswers
         var mayBeElecting = status.LeaderLostAt is { } lost && now - lost <= patience;
         if (status.HasLeader || mayBeElecting)
             return false;
-        return status.Members.Any(member =>
-            _answers.GetValueOrDefault(member.Id) is PeerRefusal.LeftBehind or PeerRefusal.RemovedOrLeftBehind
-        );
+        return status.Members.Any(member => _answers.GetValueOrDefault(member.Id) == PeerRefusal.LeftBehind);
     }
 
     internal void OnVerdict(MemberId from, PeerVerdict verdict, NodeStatus status)
@@ -79,8 +63,7 @@ public sealed class PeerAnswers
             is PeerRefusal.OtherCluster
                 or PeerRefusal.OtherHistory
                 or PeerRefusal.WrongDirectory
-                or PeerRefusal.LeftBehind
-                or PeerRefusal.RemovedOrLeftBehind;
+                or PeerRefusal.LeftBehind;
 
     /// <summary>True if some voters are against this member, and the other voters are no majority.</summary>
     private static bool BlocksMajority(NodeStatus status, Func<MemberId, bool> isAgainst)
@@ -89,18 +72,4 @@ public sealed class PeerAnswers
         var against = status.Members.Count(member => !member.IsLearner && isAgainst(member.Id));
         return against > 0 && voters - against <= voters / 2;
     }
-}
-
-public enum Removal
-{
-    None = 0,
-
-    /// <summary>
-    /// Peers of an older release say that this member was removed. They may instead have gone on alone, so this member
-    /// may have writes that they lack.
-    /// </summary>
-    Reported,
-
-    /// <summary>This member's own cluster has removed it.</summary>
-    Confirmed,
 }

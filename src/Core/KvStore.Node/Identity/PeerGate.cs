@@ -55,8 +55,8 @@ public sealed class PeerGate
     /// <inheritdoc cref="Handshakes.Fence"/>
     public Fence? Fence => _handshakes.Fence;
 
-    /// <inheritdoc cref="PeerAnswers.RemovalOf"/>
-    public Removal Removal => _handshakes.Answers.RemovalOf(_node.Status);
+    /// <inheritdoc cref="PeerAnswers.IsRemoved"/>
+    public bool IsRemoved => _handshakes.Answers.IsRemoved(_node.Status);
 
     /// <inheritdoc cref="IdentityRecord.Changes"/>
     public long Changes => _record.Changes;
@@ -90,13 +90,13 @@ public sealed class PeerGate
     public Introduction IntroduceBriefly() => _handshakes.IntroduceBriefly();
 
     /// <summary>Judges the sender of a single call, without learning from it.</summary>
-    public PeerVerdict Judge(MemberId from, Introduction? peer) => _handshakes.JudgeAt(_node.Status).Judge(from, peer);
+    public PeerVerdict Judge(MemberId from, Introduction peer) => _handshakes.JudgeAt(_node.Status).Judge(from, peer);
 
     /// <summary>
     /// Judges a peer that opens a stream or probes. Store the version <see cref="NeededFor"/> before admitting the
     /// peer. Otherwise this member could count its vote, crash, and forget which directory had voted.
     /// </summary>
-    public PeerVerdict Meet(MemberId from, Introduction? peer)
+    public PeerVerdict Meet(MemberId from, Introduction peer)
     {
         var verdict = Fence is null ? _handshakes.Meet(from, peer, _node.Status) : PeerVerdict.Fenced;
         HaltIfFenced();

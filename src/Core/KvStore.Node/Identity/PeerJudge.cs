@@ -44,47 +44,36 @@ public sealed class PeerJudge(IdentityRecord record, NodeStatus status, bool has
     /// <code>
     /// This member has gone on alone, and the peer is of the cluster that it left
     ///    1  the peer does not show this member's history ID       LeftBehind
-    /// The peer sent no introduction (an older release)
-    ///    2  it should have been restored with this member         OtherHistory
-    ///    3  otherwise                                             Admitted
     /// The peer was removed from the cluster
-    ///    4  it belongs to another history or restore              OtherHistory
-    ///    5  otherwise (it is then told of its removal)            Admitted
+    ///    2  it belongs to another history or restore              OtherHistory
+    ///    3  otherwise (it is then told of its removal)            Admitted
     /// Any other peer
-    ///    6  it knows this member with another directory           OwnDirectoryIsNew if ours is at fault,
+    ///    4  it knows this member with another directory           OwnDirectoryIsNew if ours is at fault,
     ///                                                             otherwise OtherHistory
-    ///    7  it belongs to another history or restore              OtherHistory
-    ///    8  its committed log contradicts ours                    Diverged
-    ///    9  it saw this member apply entries that our log lacks   OwnDirectoryIsOld
-    ///   10  this member knows it with another directory           DirectoryIsNew
-    ///   11  its introduction is brief, so it has no indexes       Admitted
-    ///   12  its log lacks entries that it applied in another run  DirectoryIsOld
-    ///   13  it is joining, and this member does not list it       NotYet
-    ///   14  this member is joining, and the peer does not list it NotYet
-    ///   15  only the peer has a history ID, and this member
+    ///    5  it belongs to another history or restore              OtherHistory
+    ///    6  its committed log contradicts ours                    Diverged
+    ///    7  it saw this member apply entries that our log lacks   OwnDirectoryIsOld
+    ///    8  this member knows it with another directory           DirectoryIsNew
+    ///    9  its introduction is brief, so it has no indexes       Admitted
+    ///   10  its log lacks entries that it applied in another run  DirectoryIsOld
+    ///   11  it is joining, and this member does not list it       NotYet
+    ///   12  this member is joining, and the peer does not list it NotYet
+    ///   13  only the peer has a history ID, and this member
     ///       lists itself but not the peer                         NotYet
-    ///   16  otherwise                                             Admitted
+    ///   14  otherwise                                             Admitted
     /// </code>
     /// </remarks>
-    public PeerVerdict Judge(MemberId from, Introduction? peer)
+    public PeerVerdict Judge(MemberId from, Introduction peer)
     {
         var isRemoved = status.HasRemoved(from.Value);
         // The cluster that this member has left may have added the peer later, so the peer need not be among the
         // removed.
-        var listsThisMember = peer is { History: not 0 } && peer.Find(Own.Member) is { IsListed: true };
+        var listsThisMember = peer.History != 0 && peer.Find(Own.Member) is { IsListed: true };
         var isFormerPeer = isRemoved || (listsThisMember && status.RemovedMembers.Count > 0);
-        if (isFormerPeer && peer?.History != History && record.HasGoneOnAlone)
+        if (isFormerPeer && peer.History != History && record.HasGoneOnAlone)
             return PeerVerdict.LeftBehind;
 
         var known = Own.Find(from.Value);
-        if (peer is null)
-        {
-            // A member that was restored with this one has run a release that sends introductions. So a peer that sends
-            // none belongs to the cluster from before the restore.
-            var shouldBeRestored = known is { IsRestoredToo: true, Directory: 0 };
-            return shouldBeRestored ? PeerVerdict.OtherHistory : PeerVerdict.Admitted;
-        }
-
         var ofUs = peer.Find(Own.Member);
         var historiesDiffer = History != 0 && peer.History != 0 && History != peer.History;
         var restoresDiffer = IsOfAnotherRestore(peer, known, ofUs);

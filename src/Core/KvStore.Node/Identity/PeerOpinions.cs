@@ -43,7 +43,7 @@ internal sealed class PeerOpinions
 
     /// <summary>
     /// The addresses of the peers that objected earlier. Any member may have, if the fence names none: raft's
-    /// quarantine and older releases store no objector.
+    /// quarantine stores no objector, nor did 0.2.1812.
     /// </summary>
     public IEnumerable<string> EarlierObjectors =>
         _fence.Objectors.Count > 0

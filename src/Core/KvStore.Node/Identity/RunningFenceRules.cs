@@ -43,7 +43,7 @@ internal sealed class RunningFenceRules(IdentityRecord record, NodeStatus status
 
     /// <summary>
     /// The kind is more than a label. A lone member's fence of the kind WrongLog may be taken for that of a restore,
-    /// and release 0.2.1881 lifts it when the objector is silent.
+    /// which is lifted when the objector is silent.
     /// </summary>
     private FenceKind KindOf(PeerVerdict verdict, Introduction peer, PeerJudge judge)
     {

@@ -28,9 +28,7 @@ internal sealed class PeerCodec(ClusterId cluster, MemberId self)
     /// <summary>Term, index, kind and length of the smallest entry, one byte each.</summary>
     private const int EntryBytesMin = 4;
 
-    // The flags of a raft message. Older releases refuse a message with any flag except RejectFlag and ForceFlag.
-    // InTermFlag relies on that refusal: if an older member accepted the message, it would ignore the term of the
-    // forwarded proposal, which might then be applied twice.
+    // The flags of a raft message.
     private const int RejectFlag = 1;
     private const int ForceFlag = 2;
     private const int FullFlag = 4;
@@ -276,8 +274,6 @@ internal enum PeerFrameKind : byte
     /// </summary>
     Removed = 3,
 
-    /// <summary>
-    /// The leader tells a member how far it has caught up. Needs <see cref="PeerFeatures.CatchUpReports"/>.
-    /// </summary>
+    /// <summary>The leader tells a member how far it has caught up.</summary>
     CatchUp = 4,
 }

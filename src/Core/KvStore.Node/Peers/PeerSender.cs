@@ -12,32 +12,20 @@ internal sealed class PeerSender(PeerCodec codec, IPeerNetwork network)
     private readonly PeerCodec _codec = codec;
     private readonly IPeerNetwork _network = network;
 
-    public bool Knows(MemberId member, PeerFeatures feature) => (_network.FeaturesOf(member) & feature) != 0;
+    /// <summary>Ask this before each message that needs a feature beyond the required ones (ADR 0061).</summary>
+    public bool Knows(MemberId member, PeerFeatures feature) => _network.FeaturesOf(member).HasFlag(feature);
 
     /// <summary>
     /// Sends a raft message. False if the queue to the member is full or the member is unknown; the message is then
     /// lost.
     /// </summary>
-    public bool Send(in RaftMessage message)
-    {
-        var isTooNew =
-            (message.Health != MemberHealth.Healthy || message.IsFull) && !Knows(message.To, PeerFeatures.Health);
-        var frame = isTooNew
-            ? _codec.Encode(message with { Health = MemberHealth.Healthy, IsFull = false })
-            : _codec.Encode(message);
-        return _network.TrySend(message.To, message.IsControl ? PeerChannel.Control : PeerChannel.Log, frame);
-    }
+    public bool Send(in RaftMessage message) =>
+        _network.TrySend(message.To, message.IsControl ? PeerChannel.Control : PeerChannel.Log, _codec.Encode(message));
 
     public bool Send(MemberId to, SnapshotPart part) =>
         _network.TrySend(to, PeerChannel.Snapshot, _codec.Encode(to, part));
 
-    public void Send(CatchUp report)
-    {
-        if (report.Problem == CatchUpProblem.LeaderDamaged && !Knows(report.Member, PeerFeatures.DamageReports))
-            report = report with { Problem = CatchUpProblem.LeaderDiskFull };
-        if (Knows(report.Member, PeerFeatures.CatchUpReports))
-            _network.TrySend(report.Member, PeerChannel.Control, _codec.Encode(report));
-    }
+    public void Send(CatchUp report) => _network.TrySend(report.Member, PeerChannel.Control, _codec.Encode(report));
 
     public void SendRemoved(MemberId to) => _network.TrySend(to, PeerChannel.Control, _codec.EncodeRemoved(to));
 }

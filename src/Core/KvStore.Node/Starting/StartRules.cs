@@ -1,4 +1,5 @@
 using System.Linq;
+using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol.Identities;
 using KvStore.Protocol.Starts;
@@ -21,6 +22,13 @@ public static class StartRules
 {
     public static StartDecision Decide(StartFacts facts, Fence? stored)
     {
+        // Such a peer may have data, but does not say whether this member has run.
+        if (facts.Peers.FirstOrDefault(static peer => peer.Kind == Kind.OlderRelease) is { } older)
+        {
+            var reason = PeerReleases.TooOld($"member {older.Name}");
+            return facts.State == InitialState.Auto ? new Wait(reason) : new Refuse(reason);
+        }
+
         var wish = facts.State switch
         {
             InitialState.New => new Start(facts.Founding!),
@@ -118,7 +126,6 @@ public static class StartRules
 
         var source = withLog.MaxBy(static peer => (peer.Report.Leads, peer.Report.Applied))!;
         var leader = source.Report.Leads ? source : null;
-        var older = withLog.FindAll(static peer => peer.Kind == Kind.OlderRelease);
         var members = source.Report.Members.Select(Member.Of).ToList();
         var own = Replacements.OwnerOf(facts.PeerUrls, members);
         var successor = Replacements.SuccessorAt(facts.PeerUrls, members);
@@ -126,8 +133,6 @@ public static class StartRules
             return new Wait(WaitReasons.OtherName(own));
         if (own is not null && successor is null && HasNeverRun(own, members, facts))
             return new Start(PlanFor(own, members, new ClusterId(source.Report.Cluster), facts));
-        if (older.Count > 0)
-            return new Wait(WaitReasons.OlderRelease(older));
         if (leader is null)
             return new Wait(WhyNoLeader(members, facts));
         if (own is null)
@@ -178,10 +183,6 @@ public static class StartRules
     {
         if (facts.Peers.Any(peer => peer.KnowsThatItRan(own.Id)))
             return false;
-        // An older release tells only which members have published a name. That is enough for an added member, as it
-        // is with --initial-cluster-state=existing. A founding member has its name from the start.
-        if (facts.Peers.Any(static peer => peer.Kind == Kind.OlderRelease))
-            return !own.IsStarted;
         var hasLeader = facts.Peers.Any(static peer => peer.Report.Leads);
         // A learner has no vote, and only the current leader remembers what a learner has acknowledged.
         if (own.IsLearner && hasLeader)

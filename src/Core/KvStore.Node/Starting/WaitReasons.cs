@@ -52,9 +52,6 @@ public static class WaitReasons
     public static string SeveralClusters(IEnumerable<AskedPeer> peers) =>
         $"the members {Names(peers)} do not all belong to one cluster; stop those whose data you do not want";
 
-    public static string OlderRelease(IEnumerable<AskedPeer> peers) =>
-        $"an older release runs on {Names(peers)}, so no member is replaced automatically; use {RemoveAndAdd}";
-
     public static string NotAMember(StartFacts facts) =>
         $"the cluster has no member with the peer URLs {string.Join(',', facts.PeerUrls)}; add it with {AddAndPromote}";
 

@@ -56,7 +56,7 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
     /// </summary>
     public bool IsAlive => IsActive || _wasActive;
 
-    /// <summary>The health that the peer last reported. Members of older releases always seem healthy.</summary>
+    /// <summary>The health that the peer last reported.</summary>
     public MemberHealth Health { get; private set; }
 
     /// <summary>True if the peer last reported that it accepts no entries.</summary>

@@ -22,7 +22,7 @@ internal sealed class LimitApplier(MvccWriter writer, IOrderedStore store)
     {
         if (!LimitSetRequest.Parser.TryParse(encoded, out var request))
             return EtcdErrors.MalformedRequest;
-        // Older releases apply LimitSet but ignore its byte rate. Ignore it here too, so that all members decide alike.
+        // Logs of releases without byte rates may have one in LimitSet. It had no effect there, so it has none here.
         if (kind == CommandKind.LimitSet)
             request.ClearBytesPerSecond();
         if (Table.CheckSet(request, out var record) is { } refused)

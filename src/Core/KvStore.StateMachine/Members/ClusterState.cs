@@ -21,7 +21,7 @@ public sealed record ClusterState
 
     /// <summary>
     /// An ID for the cluster's timeline of writes; --force-new-cluster starts a new timeline. Leaders propose the ID,
-    /// and the first one applied is kept. 0 if none was proposed for this timeline, or if an older release applied it.
+    /// and the first one applied is kept. 0 if none was proposed for this timeline, or if 0.1.1 or 0.2.782 applied it.
     /// </summary>
     public required ulong History { get; init; }
 

@@ -11,7 +11,7 @@ namespace KvStore.Wal;
 /// 10  u64  term
 /// 18       for each term of the entries up to the index that are kept for other members: u64 first index, u64 term
 /// </code>
-/// The first pair is the entry before the first one that is kept. Older releases write no pairs, and ignore them.
+/// The first pair is the entry before the first one that is kept. The marks of releases up to 0.2.1037 have none.
 /// </summary>
 internal sealed record LogMark(LogIndex Index, Term Term, IReadOnlyList<(LogIndex First, Term Term)> Kept)
 {

@@ -1,6 +1,5 @@
 using KvStore.Grpc;
 using KvStore.Node;
-using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol;
 using KvStore.StateMachine;
@@ -16,11 +15,6 @@ internal sealed class LeaderCalls(IKvNode node, IPeerCalls peers, LeaderChanges 
 {
     /// <summary>Backoff when no leader answers (etcd's value).</summary>
     private static readonly TimeSpan _retryInterval = TimeSpan.FromMilliseconds(50);
-
-    /// <summary>False if there is no leader, or if it runs a release without this feature.</summary>
-    public bool LeaderKnows(PeerFeatures feature) =>
-        node.Status is { HasLeader: true } status
-        && (status.IsLeader || (peers.FeaturesOf(status.Leader) & feature) != 0);
 
     /// <summary>
     /// Gets the leader's answer, from <paramref name="answer"/> if this member leads. Cancelling ends the search for a

@@ -40,8 +40,7 @@ internal sealed class ClusterProgress(IKvNode node, NodeCalls calls, LeaderCalls
     public ValueTask<Reply> AnswerAsync(ReadOnlyMemory<byte> request) => AnswerAsync(!request.IsEmpty);
 
     /// <summary>
-    /// A nonempty request makes the leader check which members answer it right now (a roll call). Older releases ignore
-    /// that, and return the members heard from in the last seconds.
+    /// A nonempty request makes the leader check which members answer it right now (a roll call).
     /// </summary>
     private static byte[] Encode(bool callsRoll) => callsRoll ? [1] : [];
 

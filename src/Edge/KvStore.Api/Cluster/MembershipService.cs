@@ -1,7 +1,6 @@
 using Grpc.Core;
 using KvStore.Grpc.Server;
 using KvStore.Node;
-using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol;
 using KvStore.Protocol.Memberships;
@@ -18,7 +17,6 @@ namespace KvStore.Api;
 internal sealed class MembershipService(
     IKvNode node,
     NodeCalls calls,
-    IPeerCalls peers,
     MembershipProposals proposals,
     ClusterProgress progress,
     ResponseHeaders headers
@@ -60,14 +58,12 @@ internal sealed class MembershipService(
         if (known is null && (urls is null || !request.IsReadReplica))
             throw EtcdErrors.MemberNotFound.ToException();
         // Return if the member already has the requested role. But always propose making a replica by ID, because a
-        // member that joined with an older release lacks the replica flag.
+        // store that a release up to 0.2.1037 has written may lack the replica flag.
         if (known?.IsReadReplica == request.IsReadReplica && (urls is not null || !request.IsReadReplica))
             return Response(known);
         if (known is { IsLearner: false })
             throw (urls is null ? KvStoreErrors.OnlyLearnersAreReplicas : EtcdErrors.PeerUrlExists).ToException();
 
-        if (request.IsReadReplica)
-            RefusalOfOlderMembers().ThrowIfRefused();
         var change = known is null
             ? new MembershipRequest
             {
@@ -95,30 +91,6 @@ internal sealed class MembershipService(
     /// </summary>
     private Member? Owner(IReadOnlyList<string> urls) =>
         node.Status.Members.FirstOrDefault(info => info.PeerUrls.SequenceEqual(urls, StringComparer.Ordinal));
-
-    /// <summary>
-    /// Fails unless all members support read replicas, because an older leader would promote a replica. Replicas never
-    /// lead, so they are not checked.
-    /// </summary>
-    private EtcdError? RefusalOfOlderMembers()
-    {
-        var status = node.Status;
-        var older = status
-            .Members.Where(member =>
-                member.Id != status.Self
-                && !member.IsReadReplica
-                && !peers.FeaturesOf(member.Id).HasFlag(PeerFeatures.ReadReplicas)
-            )
-            .Select(static member => member.IsStarted ? member.Name : member.Id.ToString())
-            .Order(StringComparer.Ordinal)
-            .ToList();
-        return older.Count == 0
-            ? null
-            : new EtcdError(
-                GrpcCode.FailedPrecondition,
-                $"kvstore: these members do not know read replicas, or have not connected: {string.Join(", ", older)}; upgrade or start them first"
-            );
-    }
 
     private static EtcdError? Refusal(Member? owner, JoinRequest request)
     {

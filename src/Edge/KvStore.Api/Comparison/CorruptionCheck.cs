@@ -130,7 +130,7 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberCompari
 
     private async Task<Verdict?> CompareAsync(bool atCompaction, CancellationToken stopping)
     {
-        if (!atCompaction && !comparison.HasOlderMember)
+        if (!atCompaction)
             return await comparison.CompareStateAsync(mark: 0, countsCopies: true, stopping).ConfigureAwait(false);
         // Confirms that this member still leads. An old leader would compare outdated data.
         return (await calls.AskAsync(call: null, NodeRequest.ReadIndex).ConfigureAwait(false)).Error is null

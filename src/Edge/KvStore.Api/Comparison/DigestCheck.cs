@@ -91,7 +91,7 @@ public sealed class DigestCheck(IKvNode node, MemberComparison comparison, TimeP
 
     private IEnumerable<MemberId> ComparableVoters() =>
         node
-            .Status.Members.Where(member => !member.IsLearner && comparison.HasDigest(member.Id))
+            .Status.Members.Where(member => !member.IsLearner && comparison.HasConnected(member.Id))
             .Select(static member => member.Id);
 
     private void LogIfOutvoted()

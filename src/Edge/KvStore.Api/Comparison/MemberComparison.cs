@@ -43,10 +43,6 @@ public sealed class MemberComparison(
 
     public StateAnswers Answers => answers;
 
-    /// <summary>True if a connected member runs a release that cannot compare tables.</summary>
-    public bool HasOlderMember =>
-        node.Status.Members.Any(member => !ComparesTables(member.Id) && peers.ConnectedFor(member.Id) is not null);
-
     /// <summary>
     /// Compares only the keys, which needs no leader. Skips members that lag or are compacted to another revision.
     /// </summary>
@@ -113,7 +109,7 @@ public sealed class MemberComparison(
             return verdict;
         if (verdict.NeedsAlignment && !await AlignAsync(verdict, stopping).ConfigureAwait(false))
             return null;
-        // Clear a CORRUPT alarm that names no member: after taking over etcd's data directories, older releases raised
+        // Clear a CORRUPT alarm that names no member: stores that releases up to 0.2.1037 took over from etcd may have
         // that alarm for legitimate differences between members. The operator clears other alarms.
         var clears = node.Applied.IsNamedCorrupt(MemberId.None) && (verdict.NeedsAlignment || !countsCopies);
         return !clears || await SetAlarmAsync(MemberId.None, isRaised: false).ConfigureAwait(false) ? verdict : null;
@@ -141,8 +137,6 @@ public sealed class MemberComparison(
     public async Task<Difference> FindAsync(Verdict verdict, MemberId corrupt, CancellationToken stopping)
     {
         var found = verdict.Between(corrupt);
-        await UntilFeaturesKnownAsync(found.Member == node.Status.Self ? found.Other : found.Member, stopping)
-            .ConfigureAwait(false);
         for (
             var from = 0L;
             await PagesAsync(verdict, [found.Member, found.Other], found.Table, from, stopping).ConfigureAwait(false)
@@ -172,9 +166,9 @@ public sealed class MemberComparison(
             }
         );
 
-    /// <summary>True for another member whose release keeps a digest of what it applied.</summary>
-    internal bool HasDigest(MemberId member) =>
-        member != node.Status.Self && peers.FeaturesOf(member).HasFlag(PeerFeatures.Digests);
+    /// <summary>True for another member that has connected since this process started.</summary>
+    internal bool HasConnected(MemberId member) =>
+        member != node.Status.Self && peers.FeaturesOf(member) != PeerFeatures.None;
 
     internal Task<IReadOnlyList<DigestPoint>> DigestOfAsync(MemberId peer, CancellationToken stopping) =>
         DigestCall.AskAsync(peers, peer, stopping);
@@ -185,13 +179,8 @@ public sealed class MemberComparison(
             .ConfigureAwait(false)
             is not null;
 
-    /// <summary>
-    /// True for a learner that can stop serving when told that its data differs. A learner of an older release would
-    /// keep serving wrong data, so the CORRUPT alarm must be raised for it.
-    /// </summary>
-    internal bool CanSuspend(MemberId member) =>
-        node.Status.Members.Any(known => known.Id == member && known.IsLearner)
-        && peers.FeaturesOf(member).HasFlag(PeerFeatures.ReadReplicas);
+    /// <summary>True for a learner, which stops serving when told that its data differs.</summary>
+    internal bool CanSuspend(MemberId member) => node.Status.Members.Any(known => known.Id == member && known.IsLearner);
 
     /// <summary>
     /// Gives all members the same password hashes and auth revision. They have the same users, so their pages of
@@ -268,19 +257,6 @@ public sealed class MemberComparison(
         stopping.ThrowIfCancellationRequested();
     }
 
-    /// <summary>
-    /// Waits until the peer has announced its features. A member that just started may get the peer's hash before that.
-    /// </summary>
-    private async Task UntilFeaturesKnownAsync(MemberId member, CancellationToken stopping)
-    {
-        var started = time.GetTimestamp();
-        while (
-            peers.FeaturesOf(member) == PeerFeatures.None
-            && (peers.ConnectedFor(member) ?? time.GetElapsedTime(started)) < _timeoutMin
-        )
-            await Task.Delay(_timeoutMin / 100, time, stopping).ConfigureAwait(false);
-    }
-
     private TimeSpan PeerTimeoutSince(long started) => _timeoutMin + (SlownessMax * time.GetElapsedTime(started));
 
     private async Task<StateHash?> KeysAsync(MemberId member, long revision, CancellationToken limit)
@@ -309,7 +285,6 @@ public sealed class MemberComparison(
     {
         var pages = await Task.WhenAll(
                 members
-                    .Where(ComparesTables)
                     .Select(member =>
                     {
                         var state = verdict.States[member];
@@ -372,9 +347,6 @@ public sealed class MemberComparison(
             return null;
         }
     }
-
-    private bool ComparesTables(MemberId member) =>
-        member == node.Status.Self || peers.FeaturesOf(member).HasFlag(PeerFeatures.ComparedTables);
 
     private async Task<bool> ProposeAsync(CommandKind kind, IMessage command) =>
         (await calls.ProposeWithoutUserAsync(call: null, kind, command.ToByteArray()).ConfigureAwait(false)).Error

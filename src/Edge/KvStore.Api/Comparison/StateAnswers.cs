@@ -12,21 +12,19 @@ namespace KvStore.Api;
 /// </summary>
 public sealed class StateAnswers(IKvNode node, NodeCalls calls, Histogram hashTimes, TimeProvider time)
 {
-    /// <summary>The peer call that hashes the keys at a revision. All releases support it.</summary>
+    /// <summary>The peer call that hashes the keys at a revision.</summary>
     internal const string KeysMethod = "hashkv";
 
     /// <summary>
     /// The peer call that hashes the whole state captured at a log entry (a mark). The answer is empty if this member
-    /// lacks the mark or has compacted since. Older releases send no tables.
+    /// lacks the mark or has compacted since.
     /// </summary>
     internal const string StateMethod = "state-hash";
 
-    /// <summary>
-    /// The peer call for one page of a table. Needs <see cref="Platform.PeerFeatures.ComparedTables"/>.
-    /// </summary>
+    /// <summary>The peer call for one page of a table.</summary>
     internal const string RecordsMethod = "state-records";
 
-    /// <summary>The peer call for the applied digest. Needs <see cref="Platform.PeerFeatures.Digests"/>.</summary>
+    /// <summary>The peer call for the applied digest.</summary>
     internal const string DigestMethod = "state-digest";
 
     /// <summary>The ID and hash of the last requested state, cached because several members may ask for it.</summary>
@@ -93,18 +91,7 @@ public sealed class StateAnswers(IKvNode node, NodeCalls calls, Histogram hashTi
         // Read IsCopy after hashing. It becomes true before the store is replaced, so every hash of a copied store has
         // Copied set.
         state.Copied = IsCopy();
-        // An older release sends its own hashes in the request (with a nonzero revision), and compares the whole answer
-        // with them. Its hash of the tables includes data that may legitimately differ, so send that hash back
-        // unchanged: then only the keys are compared.
-        if (question.Revision == 0)
-            return state;
-        return new StateHash(question)
-        {
-            Revision = state.Revision,
-            Compacted = state.Compacted,
-            Keys = state.Keys,
-            Copied = state.Copied,
-        };
+        return state;
     }
 
     /// <summary>Hashes the captured state; null if a compaction has happened since.</summary>

@@ -14,7 +14,6 @@ namespace KvStore.Api;
 /// </summary>
 internal sealed class FittingSnapshots(IKvNode node, IPeerCalls peers, ApiOptions options)
 {
-    /// <summary>The leader of an older release refuses this peer call as unknown.</summary>
     public const string Method = "state/snapshot";
 
     /// <summary>The time between two requests, which an operator waits at most after a compaction.</summary>

@@ -13,10 +13,7 @@ namespace KvStore.Api;
 /// </summary>
 public sealed class NonVoterGuard
 {
-    /// <summary>
-    /// An empty peer call that tells a learner that its data differs. Needs
-    /// <see cref="Platform.PeerFeatures.ReadReplicas"/>.
-    /// </summary>
+    /// <summary>An empty peer call that tells a learner that its data differs.</summary>
     public const string DiffersMethod = "state/differs";
 
     /// <summary>

@@ -1,7 +1,6 @@
 using System.Runtime.InteropServices;
 using Google.Protobuf;
 using KvStore.Node;
-using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
@@ -46,8 +45,6 @@ internal sealed class LeaderLeases
         CancellationToken cancellationToken
     )
     {
-        if (!_leader.LeaderKnows(PeerFeatures.RenewalGroups))
-            return;
         var (answer, first) = _groups.Join(CollectionsMarshal.AsSpan(leases), caller);
         var all = await answer.WaitAsync(cancellationToken).ConfigureAwait(false);
         for (
@@ -103,10 +100,7 @@ internal sealed class LeaderLeases
             new NodeRequest.TimeToLive(new LeaseId(question.Lease), question.Keys, CallerOf(question))
         );
 
-    /// <summary>
-    /// Returns the leader's TTLs for the group. Empty if it refuses, as an older release does; the leases are then
-    /// renewed one by one.
-    /// </summary>
+    /// <summary>Returns the leader's TTLs. Empty if it refuses; the leases are then renewed one by one.</summary>
     private async Task<IReadOnlyList<long>> AskAsync(NodeRequest.KeepAlives group)
     {
         var reply = await _leader

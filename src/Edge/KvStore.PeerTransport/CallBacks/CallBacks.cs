@@ -54,8 +54,7 @@ internal sealed class CallBacks(PeerTransportOptions options)
     public bool CanAsk(MemberId peer) => _lines.GetValueOrDefault(peer) is [_, ..];
 
     /// <summary>
-    /// Sends our call-back requests on the control stream of a peer that supports call-backs, until
-    /// <paramref name="ended"/> is cancelled.
+    /// Sends our call-back requests on the control stream of a peer, until <paramref name="ended"/> is cancelled.
     /// </summary>
     public async Task AskOnAsync(MemberId peer, Stream control, CancellationToken ended)
     {

@@ -34,7 +34,6 @@ internal sealed class OutgoingSnapshot : IDisposable
     private bool _isAccepted;
     private bool _isAllRead;
     private bool _isAllMade;
-    private bool _hasCompressed;
     private Instant? _lastProgress;
     private Instant? _lastSent;
 
@@ -136,10 +135,6 @@ internal sealed class OutgoingSnapshot : IDisposable
     {
         if (_acknowledged == 0 ? IsStalled(now) : now - _lastProgress >= _options.SnapshotResumeTimeout)
             GiveUp();
-        // The member has restarted with an older release, which would ignore compressed chunks without even refusing
-        // them.
-        if (_hasCompressed && !_sender.Knows(To, PeerFeatures.CompressedSnapshots))
-            Outcome ??= CatchUpProblem.Refused;
         if (_lastSent is { } sent && now >= sent + _options.SnapshotResendInterval)
         {
             _lastSent = null;
@@ -173,17 +168,16 @@ internal sealed class OutgoingSnapshot : IDisposable
             _pace.Scale(_shareSent);
         if (_records.WrittenCount == 0)
             ReadRecords();
-        var isCurrentPeer = _sender.Knows(To, PeerFeatures.CompressedSnapshots);
         // The last record may make a chunk exceed the target size. Split a much longer chunk, or it would fill the
         // link's queue.
         var rest = _records.WrittenCount - _recordsTaken;
-        var length = isCurrentPeer && rest > 2 * _pace.ChunkBytes ? _pace.ChunkBytes : rest;
+        var length = rest > 2 * _pace.ChunkBytes ? _pace.ChunkBytes : rest;
         var records = _records.Written(_recordsTaken, Math.Min(length, _options.SnapshotChunkBytesMax));
         _recordsTaken += records.Length;
         _isAllMade = _isAllRead && _recordsTaken == _records.WrittenCount;
         _sum = Crc32C.Append(_sum, records);
         var chunk =
-            isCurrentPeer && _choice.Compresses && _compression.TryCompress(records, out var compressed)
+            _choice.Compresses && _compression.TryCompress(records, out var compressed)
                 ? new SnapshotPart.Chunk(Id, _made, _isAllMade, _sum, LentBytes.CopyOf(compressed))
                 {
                     PlainBytes = records.Length,
@@ -195,7 +189,6 @@ internal sealed class OutgoingSnapshot : IDisposable
         if (!_wasCompressing && _choice.Compresses)
             _pace.Scale(1 / _shareSent);
         _wasCompressing = _choice.Compresses;
-        _hasCompressed |= chunk.PlainBytes > 0;
         if (_recordsTaken == _records.WrittenCount)
         {
             _records.Clear(keptBytesMax: 4 * _options.SnapshotChunkBytes);

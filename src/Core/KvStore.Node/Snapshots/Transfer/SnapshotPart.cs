@@ -54,7 +54,7 @@ internal static class SnapshotPartCodec
     private const byte CompleteKind = 4;
     private const byte RefusedKind = 5;
 
-    // These two kinds need PeerFeatures.CompressedSnapshots. Each adds one field at the end of the plain kind.
+    // Each of these two kinds adds one field at the end of the plain kind.
     private const byte CompressedChunkKind = 6;
     private const byte RefusedWithReasonKind = 7;
 

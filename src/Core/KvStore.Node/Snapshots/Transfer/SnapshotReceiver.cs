@@ -237,12 +237,7 @@ internal sealed class SnapshotReceiver(
         now >= incoming.LastProgress + options.SnapshotStallTimeout;
 
     private void Refuse(MemberId from, ulong id, CatchUpProblem why) =>
-        sender.Send(
-            from,
-            sender.Knows(from, PeerFeatures.CompressedSnapshots)
-                ? new SnapshotPart.Refused(id, why)
-                : new SnapshotPart.Refused(id)
-        );
+        sender.Send(from, new SnapshotPart.Refused(id, why));
 
     private void Abandon(string reason)
     {
