@@ -92,6 +92,21 @@ public sealed class PeerHandshakeTests
         b.Network.TrySend(a.Id, PeerChannel.Log, new byte[1]).Should().BeFalse();
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Member_SaysWhetherItIsStoreless(bool isStoreless)
+    {
+        await using var a = await Member.StartAsync(1, change: options => options with { IsStoreless = isStoreless });
+        await using var b = await Member.StartAsync(2);
+        a.Meet(b);
+        b.Meet(a);
+        a.Start();
+        b.Start();
+        await Until.TrueAsync(() => a.Network.ConnectedFor(b.Id) is not null);
+        b.Network.IsStoreless(a.Id).Should().Be(isStoreless);
+    }
+
     /// <summary>0.1.1 announces no features, and 0.2.2084 all but the last.</summary>
     [Theory]
     [InlineData(0)]

@@ -33,6 +33,7 @@ public sealed record PeerHandshake(
     internal const string FeaturesHeader = "kv-features";
     internal const string MemoryHeader = "kv-memory-bytes";
     internal const string PriorityHeader = "kv-priority";
+    internal const string StorelessHeader = "kv-storeless";
     internal const string ChannelHeader = "kv-channel";
     internal const string MethodHeader = PeerCallNames.MethodHeader;
     internal const string IntroductionHeader = "kv-introduction";
@@ -52,6 +53,9 @@ public sealed record PeerHandshake(
     /// <summary>The sender's <see cref="LeaderPriority"/>. The default needs no header.</summary>
     public int Priority { get; init; } = LeaderPriority.Default;
 
+    /// <summary>True if the sender only waits for a store. 0.2.2174 never says so.</summary>
+    public bool IsStoreless { get; init; }
+
     /// <summary>The sender's text for the receiver's <see cref="IPeerGate"/>.</summary>
     public string? Introduction { get; init; }
 
@@ -61,6 +65,7 @@ public sealed record PeerHandshake(
             Features = PeerFeatures.All,
             MemoryBytes = options.MemoryBytes,
             Priority = options.Priority,
+            IsStoreless = options.IsStoreless,
         };
 
     internal Metadata ToMetadata()
@@ -77,6 +82,8 @@ public sealed record PeerHandshake(
             metadata.Add(MemoryHeader, memory.ToString(CultureInfo.InvariantCulture));
         if (Priority != LeaderPriority.Default)
             metadata.Add(PriorityHeader, Priority.ToString(CultureInfo.InvariantCulture));
+        if (IsStoreless)
+            metadata.Add(StorelessHeader, "true");
         if (Introduction is not null)
             metadata.Add(IntroductionHeader, Introduction);
         // Leave out URLs with other characters: the path of a socket can have them, but a header cannot.
@@ -100,6 +107,7 @@ public sealed record PeerHandshake(
         return new PeerHandshake(new ClusterId(cluster), new MemberId(from), new MemberId(to), version, urls)
         {
             Features = TryDecimal(header(FeaturesHeader), out int features) ? (PeerFeatures)features : default,
+            IsStoreless = header(StorelessHeader) is not null,
             Introduction = header(IntroductionHeader),
             MemoryBytes = TryDecimal(header(MemoryHeader), out long memory) ? memory : null,
             Priority = TryDecimal(header(PriorityHeader), out int priority) ? priority : LeaderPriority.Default,

@@ -180,6 +180,9 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
     public int PriorityOf(MemberId member) =>
         _handshakes.TryGetValue(member, out var said) ? said.Priority : LeaderPriority.Default;
 
+    /// <summary>True if the member said that it only waits for a store when it last connected.</summary>
+    public bool IsStoreless(MemberId member) => _handshakes.GetValueOrDefault(member) is { IsStoreless: true };
+
     public void SetPeer(MemberId member, IReadOnlyList<string> urls)
     {
         Check.That(member != Options.Self && !member.IsNone, "a member cannot be its own peer");

@@ -26,6 +26,9 @@ public sealed record PeerTransportOptions
     /// <summary>This member's <see cref="LeaderPriority"/>, which it tells its peers.</summary>
     public int Priority { get; init; } = LeaderPriority.Default;
 
+    /// <summary>True if this member only waits for a store, which it tells its peers.</summary>
+    public bool IsStoreless { get; init; }
+
     /// <summary>Decides which peers to accept. Null accepts every peer with the right IDs.</summary>
     public IPeerGate? Gate { get; init; }
 

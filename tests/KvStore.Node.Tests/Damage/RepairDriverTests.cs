@@ -172,6 +172,26 @@ public sealed class RepairDriverTests
         RunUntil<RepairStep.Install>();
     }
 
+    [Fact]
+    public void Takeover_FetchesTheStoreOfTheMajority_AndCountsNoRepair()
+    {
+        _driver.BeginRoundAmong([_scene.Donor.Id]);
+
+        RunUntil<RepairStep.Install>().Fetch.Cause.Should().Be(RepairCause.Takeover);
+
+        _record.Count.Should().Be(0);
+    }
+
+    [Fact]
+    public void Takeover_AsksNoPeerOutsideTheMajority_AndEndsAfterOneRound()
+    {
+        _driver.BeginRoundAmong([new MemberId(99)]);
+
+        RunUntil<RepairStep.GiveUp>().Problem.Should().EndWith("its state is not the majority's");
+
+        _asked.Should().Be(0);
+    }
+
     private void FailReads(int count)
     {
         Patient.Stores.PassingErrors = count;

@@ -1,5 +1,6 @@
 using KvStore.Platform;
 using KvStore.Primitives;
+using KvStore.Protocol.Identities;
 using KvStore.StateMachine;
 
 namespace KvStore.Node.Tests;
@@ -72,13 +73,20 @@ public sealed class RepairRulesTests
     {
         var failure = new StorageException("failed") { IsStoreDamage = true };
         var failures = new FailedStarts();
-        var hadRecovered = RepairRules.HadRecovered(TimeSpan.FromSeconds(seconds), wasScrubbed);
-        failures.Add(failure, hadRecovered: false, mayHaveDonor: true);
+        var scene = new DamageScene(members: 3);
+        var disk = scene.Patient.Disk;
+        new IdentityFile(disk, scene.Options).Write(new Introduction { Others = { new Acquaintance() } });
+        AfterFailure FailAfter(int served) => failures.Add(failure, TimeSpan.FromSeconds(served), disk, scene.Options);
+        FailAfter(0);
+        var damage = new KnownDamage();
+        failures.OnStarting(damage);
+        if (wasScrubbed)
+            damage.OnScrubbed();
 
-        failures.Add(failure, hadRecovered, mayHaveDonor: true).Should().Be(second);
+        FailAfter(seconds).Should().Be(second);
 
         failures.OnFetched();
-        failures.Add(failure, hadRecovered: false, mayHaveDonor: true).Should().Be(AfterFailure.StartAgain);
+        FailAfter(0).Should().Be(AfterFailure.StartAgain);
     }
 
     [Fact]

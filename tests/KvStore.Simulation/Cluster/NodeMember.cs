@@ -29,6 +29,8 @@ internal sealed class NodeMember : IReplies<Reply>
         Disk = new SimulatedDisk(run.World.Chance.Fork());
         Disk.CreateDirectory(run.Options.DataDirectory);
         Disk.SyncDirectory("/");
+        if (run.Damage is not null)
+            WriteIdentity();
         Stores = new SimulatedStoreProvider(
             run.World.Chance.Fork(),
             new SimulatedStoreOptions
@@ -179,10 +181,24 @@ internal sealed class NodeMember : IReplies<Reply>
         Stores.HidesDamage = false;
     }
 
+    /// <summary>These runs have no handshakes, so the identity file that one would have left is written here.</summary>
+    private void WriteIdentity()
+    {
+        var identity = new Introduction
+        {
+            Member = Id.Value,
+            Directory = 1,
+            History = DamageFaults.History,
+            Others = { new Acquaintance() },
+        };
+        Disk.CreateDirectory(_run.Options.MemberDirectory);
+        Disk.SyncDirectory(_run.Options.DataDirectory);
+        new IdentityFile(Disk, _run.Options).Write(identity);
+    }
+
     private void StartNode(SimulatedProcess process)
     {
-        if (_failures.IsStoreSuspected)
-            _known.AskForPass();
+        _failures.OnStarting(_known);
         var options = _run.Options with { Priority = _run.Sites.PriorityOf(Id) };
         var platform = PlatformOf(process, hasStore: true);
         var node = KvNode.Start(platform, options, _plan);
@@ -202,17 +218,8 @@ internal sealed class NodeMember : IReplies<Reply>
         BeginRepairs(node, platform);
     }
 
-    /// <summary>These runs have no handshakes, so the identity file that one would have left is written here.</summary>
     private void StartStoreless(SimulatedProcess process, Continuation after)
     {
-        var identity = new Introduction
-        {
-            Member = Id.Value,
-            Directory = 1,
-            History = DamageFaults.History,
-            Others = { new Acquaintance() },
-        };
-        new IdentityFile(Disk, _run.Options).Write(identity);
         var platform = PlatformOf(process, hasStore: false);
         var node = StorelessNode.Start(platform, _run.Options, after.Failure!, after.Decision);
         _running = node;
@@ -233,7 +240,7 @@ internal sealed class NodeMember : IReplies<Reply>
     private bool TryContinueAfter(StorageException failure)
     {
         var served = Node is null ? TimeSpan.Zero : _run.World.Now - _startedAt;
-        var decision = _failures.Add(failure, RepairRules.HadRecovered(served, _known.WasScrubbed), mayHaveDonor: true);
+        var decision = _failures.Add(failure, served, Disk, _run.Options);
         if (decision == AfterFailure.Exit)
             return false;
         _run.World.Sometimes($"the store failed {(Node is null ? "a start" : "a lane")}: {decision}");

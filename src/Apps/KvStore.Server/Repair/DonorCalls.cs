@@ -7,9 +7,6 @@ namespace KvStore.Server;
 /// <summary>The peer call with which a <see cref="StoreFetch"/> asks its <see cref="Donor"/>, on both sides.</summary>
 internal static class DonorCalls
 {
-    /// <summary>The time between two looks at the stage of a fetch.</summary>
-    public static readonly TimeSpan StagePoll = TimeSpan.FromMilliseconds(100);
-
     private const string SendMethod = "send-store";
 
     /// <summary>The donor answers the call at once, and sends its store afterwards.</summary>

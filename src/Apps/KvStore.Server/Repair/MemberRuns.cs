@@ -34,7 +34,7 @@ internal sealed class MemberRuns(
         while (!ending.Task.IsCompleted)
         {
             if (await TryStartAsync() is { } failure)
-                await AfterFailureAsync(failure, hadRecovered: false);
+                await AfterFailureAsync(failure, served: TimeSpan.Zero);
             else
                 await ServeAsync(_server!);
         }
@@ -50,8 +50,7 @@ internal sealed class MemberRuns(
     private async Task<StorageException?> TryStartAsync()
     {
         var parts = new ServerParts(options, logger);
-        if (_failures.IsStoreSuspected)
-            parts.Damage.AskForPass();
+        _failures.OnStarting(parts.Damage);
         try
         {
             _server = await KvServer.StartAsync(parts, ending, _hasMajorityStore, stop);
@@ -77,19 +76,15 @@ internal sealed class MemberRuns(
                 Install(server.Parts, fetched.Fetch);
                 break;
             case RestartCause.StoreFailed failed:
-                await AfterFailureAsync(
-                    failed.Failure,
-                    RepairRules.HadRecovered(served, server.Parts.Damage.WasScrubbed)
-                );
+                await AfterFailureAsync(failed.Failure, served);
                 break;
         }
     }
 
-    private async Task AfterFailureAsync(StorageException failure, bool hadRecovered)
+    private async Task AfterFailureAsync(StorageException failure, TimeSpan served)
     {
         var files = new OsFileSystem();
-        var mayHaveDonor = StorelessNode.MayHaveDonor(files, NodeSetup.DirectoriesInUse(files, options));
-        var decision = _failures.Add(failure, hadRecovered, mayHaveDonor);
+        var decision = _failures.Add(failure, served, files, NodeSetup.DirectoriesInUse(files, options));
         if (decision == AfterFailure.Exit)
             ExceptionDispatchInfo.Throw(failure);
         if (decision == AfterFailure.StartAgain)

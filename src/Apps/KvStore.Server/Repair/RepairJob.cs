@@ -1,8 +1,6 @@
 using KvStore.Api;
-using KvStore.Grpc;
 using KvStore.Node;
 using KvStore.PeerTransport;
-using KvStore.Platform;
 using KvStore.Primitives;
 
 namespace KvStore.Server;
@@ -21,8 +19,8 @@ internal sealed class RepairJob(
     Func<CancellationToken, Task<IEnumerable<KnownPeer>>> listPeers
 )
 {
-    /// <summary>A peer lists the members from its memory.</summary>
-    public static readonly TimeSpan ListTimeout = TimeSpan.FromSeconds(5);
+    /// <summary>The time between two steps of a driver that waits.</summary>
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(100);
 
     private string NoRepairNow =>
         driver.IsStoreless
@@ -59,6 +57,13 @@ internal sealed class RepairJob(
         }
     }
 
+    /// <summary>Fetches the store of one of these members after a takeover. Null if none has sent it.</summary>
+    public async Task<StoreFetch?> FetchFromAsync(IReadOnlyCollection<MemberId> majority, CancellationToken stopping)
+    {
+        driver.BeginRoundAmong(majority);
+        return await RunAsync(stopping) is RepairStep.Install install ? install.Fetch : null;
+    }
+
     /// <summary>Returns the first step that the caller must carry out: Keep, Install or GiveUp.</summary>
     public async Task<RepairStep> RunAsync(CancellationToken stopping)
     {
@@ -68,15 +73,14 @@ internal sealed class RepairJob(
             switch (step)
             {
                 case RepairStep.Wait:
-                    await Task.Delay(DonorCalls.StagePoll, stopping);
+                    await Task.Delay(_pollInterval, stopping);
                     break;
                 case RepairStep.Survey:
                     var peers = await listPeers(stopping);
                     driver.OnSurveyed(await Task.WhenAll(peers.Select(peer => FactsOfAsync(peer, stopping))));
                     break;
                 case RepairStep.Ask ask:
-                    var donor = ("from", ask.Fetch.Donor.ToString());
-                    parts.Logger.Info("asking a peer for its store, to replace the damaged one", donor);
+                    LogAsking(ask.Fetch);
                     await DonorCalls.AskAsync(ask.Fetch, network, stopping);
                     break;
                 case RepairStep.Report report:
@@ -88,6 +92,15 @@ internal sealed class RepairJob(
         }
     }
 
+    private void LogAsking(StoreFetch fetch)
+    {
+        var donor = ("from", fetch.Donor.ToString());
+        if (fetch.Cause == RepairCause.Damage)
+            parts.Logger.Info("asking a peer for its store, to replace the damaged one", donor);
+        else
+            parts.Logger.Warn("this member differs from a majority; fetching the store of another member", donor);
+    }
+
     private async Task<DonorFacts> FactsOfAsync(KnownPeer peer, CancellationToken stopping)
     {
         var calls = new ServerPeerCalls(network);
@@ -95,28 +108,12 @@ internal sealed class RepairJob(
         return new DonorFacts(peer.Id)
         {
             IsConnected = network.ConnectedFor(peer.Id) is not null,
-            IsStoreless = digest.Count == 0 && await IsStorelessAsync(peer.Id, stopping),
+            IsStoreless = network.IsStoreless(peer.Id),
             Agreement = agreements.With(peer.Id),
             Digest = digest,
             IsLearner = peer.IsLearner,
             IsLeader = peer.IsLeader,
         };
-    }
-
-    /// <summary>Each member that runs with a store lists the members. A storeless one knows no call.</summary>
-    private async Task<bool> IsStorelessAsync(MemberId peer, CancellationToken stopping)
-    {
-        if (network.ConnectedFor(peer) is null)
-            return false;
-        try
-        {
-            await network.CallAsync(peer, PeerCallNames.Members, default, ListTimeout, stopping);
-            return false;
-        }
-        catch (GrpcException refused)
-        {
-            return refused.Code == StatusCode.Unimplemented;
-        }
     }
 }
 

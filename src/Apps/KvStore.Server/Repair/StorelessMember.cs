@@ -23,6 +23,9 @@ internal sealed class StorelessMember(ServerParts parts, StorageException failur
 
     private static readonly TimeSpan _surveyPause = TimeSpan.FromMilliseconds(500);
 
+    /// <summary>A peer lists the members from its memory.</summary>
+    private static readonly TimeSpan _listTimeout = TimeSpan.FromSeconds(5);
+
     /// <summary>Returns the fetch to install, or null if the member's own store can be read again.</summary>
     /// <exception cref="StorageException">No peer has sent a store. The member's data is unchanged.</exception>
     public async Task<StoreFetch?> RunAsync(CancellationToken stop)
@@ -58,7 +61,9 @@ internal sealed class StorelessMember(ServerParts parts, StorageException failur
         var transport = parts.Options.Memory.Limit(
             PeerEndpoint.TransportOptions(parts.Options, node.Cluster, node.Self)
         );
-        await using var network = new PeerNetwork(transport with { Gate = gate, Stopping = ending.Token });
+        transport = transport with { Gate = gate, IsStoreless = true, Stopping = ending.Token };
+        // It gets no handlers. 0.2.2174 knows a storeless member only by its lack of the call that lists the members.
+        await using var network = new PeerNetwork(transport);
         lateNetwork.Attach(network);
         var listener = await PeerEndpoint.ListenAsync(parts, network, ending.Token);
         network.Start(node);
@@ -92,7 +97,7 @@ internal sealed class StorelessMember(ServerParts parts, StorageException failur
         {
             try
             {
-                var answer = await network.CallAsync(peer, PeerCallNames.Members, default, RepairJob.ListTimeout, stop);
+                var answer = await network.CallAsync(peer, PeerCallNames.Members, default, _listTimeout, stop);
                 var others = MemberListResponse
                     .Parser.ParseFrom(answer.Span)
                     .Members.Where(member => member.ID != node.Self.Value);

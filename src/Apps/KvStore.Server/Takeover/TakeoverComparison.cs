@@ -1,6 +1,5 @@
 using KvStore.Api;
 using KvStore.Node;
-using KvStore.PeerTransport;
 using KvStore.Primitives;
 
 namespace KvStore.Server;
@@ -16,9 +15,8 @@ namespace KvStore.Server;
 /// </remarks>
 internal sealed class TakeoverComparison(
     KvNode node,
-    HistoryGate gate,
     MemberComparison comparison,
-    PeerNetwork network,
+    Func<RepairJob> newRepair,
     ILogger logger
 )
 {
@@ -40,8 +38,8 @@ internal sealed class TakeoverComparison(
     private static readonly TimeSpan _followerDelay = TimeSpan.FromMilliseconds(500);
 
     /// <summary>
-    /// True while an alarm says that members differ and no majority agrees. Earlier releases raised it for differing
-    /// password hashes.
+    /// True while an alarm says that members differ and no majority agrees. Releases up to 0.2.1037 have stored it
+    /// for differing password hashes.
     /// </summary>
     private bool HasNoMajorityAlarm => node.Applied.IsNamedCorrupt(MemberId.None);
 
@@ -93,7 +91,7 @@ internal sealed class TakeoverComparison(
                 if (
                     majority is not null
                     && !wasRepaired
-                    && await FetchAsync(majority[attempt % majority.Length], stopping) is { } repair
+                    && await newRepair().FetchFromAsync(majority, stopping) is { } repair
                 )
                     return (false, repair);
                 differences++;
@@ -104,26 +102,6 @@ internal sealed class TakeoverComparison(
 
             await Task.Delay(Math.Min(attempt, AttemptsMax) * _backoffStep, stopping);
         }
-    }
-
-    private async Task<StoreFetch?> FetchAsync(MemberId source, CancellationToken stopping)
-    {
-        logger.Warn(
-            "this member differs from a majority; fetching the store of another member",
-            ("from", source.ToString())
-        );
-        var fetch = new StoreFetch(source, RepairCause.Takeover, gate.History);
-        node.Expect(fetch);
-        for (var isAsked = false; fetch.IsUnderWay; fetch.GiveUpIfStalled(node.Now))
-        {
-            await Task.Delay(DonorCalls.StagePoll, stopping);
-            if (isAsked || fetch.Stage is FetchStage.Planned or FetchStage.Failed)
-                continue;
-            isAsked = true;
-            await DonorCalls.AskAsync(fetch, network, stopping);
-        }
-
-        return fetch.Stage == FetchStage.Confirmed ? fetch : null;
     }
 
     private async Task<bool> RaiseAsync(MemberId corrupt, Difference difference)

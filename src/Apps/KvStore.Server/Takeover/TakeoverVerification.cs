@@ -17,9 +17,8 @@ internal sealed class TakeoverVerification
         services.Comparison.Answers.IsCopy = () => TakeoverFiles.IsCopy(parts.Files, Directories);
         _comparison = new TakeoverComparison(
             member.Node,
-            member.Gate,
             services.Comparison,
-            member.Peers.Network,
+            () => RepairJob.Of(parts, member),
             parts.Logger
         );
         IsDue = TakeoverFiles.IsUncompared(parts.Files, Directories);

@@ -3,23 +3,31 @@ using KvStore.Platform;
 namespace KvStore.Node;
 
 /// <summary>
-/// Counts how often the store has failed a start or a lane of one process, for <see cref="RepairRules.Decide"/>. Owned
-/// by the thread that starts and stops the member.
+/// Follows the runs of a member within one process, and says by <see cref="RepairRules.Decide"/> what comes after each
+/// failure of its store. Owned by the thread that starts and stops the member.
 /// </summary>
 public sealed class FailedStarts
 {
     private readonly List<StorageException> _inARow = [];
+    private KnownDamage? _damage;
 
-    /// <summary>True if the store has failed in this process. The next start must then scrub it at once.</summary>
-    public bool IsStoreSuspected => _inARow.Count > 0;
+    /// <summary>Call this before each start. If the store has failed in this process, it is scrubbed at once.</summary>
+    public void OnStarting(KnownDamage damage)
+    {
+        _damage = damage;
+        if (_inARow.Count > 0)
+            damage.AskForPass();
+    }
 
     /// <param name="failure">What has ended the start or the lane.</param>
-    /// <param name="hadRecovered">The result of <see cref="RepairRules.HadRecovered"/>.</param>
-    /// <param name="mayHaveDonor">The result of <see cref="StorelessNode.MayHaveDonor"/>.</param>
-    public AfterFailure Add(StorageException failure, bool hadRecovered, bool mayHaveDonor)
+    /// <param name="served">How long the member has run after its last start. Zero if that start has failed.</param>
+    /// <param name="files">The member's disk.</param>
+    /// <param name="options">The member's directories.</param>
+    public AfterFailure Add(StorageException failure, TimeSpan served, IFileSystem files, NodeOptions options)
     {
-        if (hadRecovered)
+        if (RepairRules.HadRecovered(served, _damage is { WasScrubbed: true }))
             _inARow.Clear();
+        var mayHaveDonor = failure.IsStoreDamage && StorelessNode.MayHaveDonor(files, options);
         var decision = RepairRules.Decide(failure, _inARow, mayHaveDonor);
         _inARow.Add(failure);
         return decision;

@@ -16,6 +16,7 @@ namespace KvStore.Node;
 ///     ▲                                                      │
 ///     └────────────── no peer has helped: a pause ───────────┘
 /// </code>
+/// After <see cref="BeginRoundAmong"/>, the store is sound but differs, and the driver ends with its first round.
 /// </remarks>
 /// <param name="target">Receives the store.</param>
 /// <param name="damage">What the target knows of its store.</param>
@@ -32,6 +33,7 @@ public sealed class RepairDriver(
 {
     private readonly Queue<MemberId> _donors = new();
     private readonly List<string> _problems = [];
+    private IReadOnlyCollection<MemberId>? _majority;
     private IReadOnlyList<DonorFacts> _surveyed = [];
     private Stage _stage;
     private StoreFetch? _fetch;
@@ -52,6 +54,21 @@ public sealed class RepairDriver(
     /// <summary>True if the member neither votes nor serves during the repair.</summary>
     public bool IsStoreless => target is StorelessNode;
 
+    private RepairCause Cause => _majority is null ? RepairCause.Damage : RepairCause.Takeover;
+
+    private bool NeedsStore => Cause == RepairCause.Takeover || damage.IsConfirmed;
+
+    /// <summary>
+    /// Call this first if the member's state differs from that of these members after a takeover from etcd. The disk is
+    /// not at fault then, so the record of repairs neither counts nor limits the round.
+    /// </summary>
+    public void BeginRoundAmong(IReadOnlyCollection<MemberId> majority)
+    {
+        Check.That(_stage == Stage.Watching && !IsStoreless, "only a new driver of a running member is outvoted");
+        _majority = majority;
+        _stage = Stage.Surveying;
+    }
+
     public RepairStep Next(Instant now)
     {
         Check.That(_stage != Stage.Ended, "a driver takes no step after its last one");
@@ -70,6 +87,7 @@ public sealed class RepairDriver(
         Check.That(_stage == Stage.Surveying, "the peers are surveyed once for each round");
         Check.That(_donors.Count == 0 && _problems.Count == 0, "a round begins with nothing of the last one");
         _stage = Stage.Asking;
+        peers = [.. peers.Select(peer => peer with { IsInMajority = _majority?.Contains(peer.Id) })];
         _surveyed = peers;
         if (peers.Count == 0)
             _problems.Add(
@@ -113,9 +131,9 @@ public sealed class RepairDriver(
 
     private RepairStep BeginFetch(Instant now)
     {
-        if (!damage.IsConfirmed || !_donors.TryDequeue(out var donor))
+        if (!NeedsStore || !_donors.TryDequeue(out var donor))
             return EndRound(now);
-        _fetch = new StoreFetch(donor, RepairCause.Damage, history());
+        _fetch = new StoreFetch(donor, Cause, history());
         _isDonorAsked = false;
         target.Expect(_fetch);
         return RepairStep.Wait.Briefly;
@@ -157,7 +175,8 @@ public sealed class RepairDriver(
     {
         try
         {
-            record.Add();
+            if (Cause == RepairCause.Damage)
+                record.Add();
         }
         catch (StorageException failed)
         {
@@ -171,8 +190,10 @@ public sealed class RepairDriver(
 
     private RepairStep EndRound(Instant now)
     {
-        Check.That(_firstRound is not null, "a round begins only after damage is confirmed");
         var problem = string.Join("; ", _problems);
+        if (Cause == RepairCause.Takeover)
+            return GiveUp(problem);
+        Check.That(_firstRound is not null, "a round begins only after damage is confirmed");
         _problems.Clear();
         _donors.Clear();
         _stage = Stage.Watching;
@@ -181,13 +202,16 @@ public sealed class RepairDriver(
         if (!damage.IsConfirmed)
             return RepairStep.Wait.Briefly;
         if (RepairRules.GivesUp(IsStoreless, asked: now - _firstRound.Value))
-        {
-            _stage = Stage.Ended;
-            return new RepairStep.GiveUp(problem);
-        }
+            return GiveUp(problem);
 
         var isNew = problem != _lastProblem;
         _lastProblem = problem;
         return isNew ? new RepairStep.Report(problem) : RepairStep.Wait.Briefly;
+    }
+
+    private RepairStep.GiveUp GiveUp(string problem)
+    {
+        _stage = Stage.Ended;
+        return new RepairStep.GiveUp(problem);
     }
 }

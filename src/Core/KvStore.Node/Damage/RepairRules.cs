@@ -123,6 +123,9 @@ public static class RepairRules
             return "it is not connected";
         if (donor.IsStoreless)
             return "it waits for a store, too";
+        // The digests begin after a takeover, so only the whole state shows what the members have brought from etcd.
+        if (donor.IsInMajority is { } isInMajority)
+            return isInMajority ? null : "its state is not the majority's";
         var voters = peers.Where(static peer => !peer.IsLearner).ToList();
         var witnesses = voters.Where(voter => voter != donor).ToList();
         Agreement Now(DonorFacts witness) =>

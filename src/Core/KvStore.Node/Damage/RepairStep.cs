@@ -34,6 +34,6 @@ public abstract record RepairStep
     /// <summary>Stop the member, call <see cref="StoreFetch.TryInstall"/>, and start again.</summary>
     public sealed record Install(StoreFetch Fetch) : RepairStep;
 
-    /// <summary>End the process.</summary>
+    /// <summary>No peer has helped. A storeless member ends its process.</summary>
     public sealed record GiveUp(string Problem) : RepairStep;
 }
