@@ -22,6 +22,8 @@ public sealed partial class WallClockTests
         ["SlowRequests.cs"] = "a date that is written",
         ["TraceMetrics.cs"] = "a date that is written",
         ["OldLogFiles.cs"] = "names and ages of old log files",
+        ["AdmittedClients.cs"] = "certificates contain dates",
+        ["TlsHandshake.cs"] = "certificates contain dates",
         ["CertificateCheck.cs"] = "certificates contain dates",
         ["CertificateExpiry.cs"] = "certificates contain dates",
         ["SecurityCheck.cs"] = "certificates contain dates",

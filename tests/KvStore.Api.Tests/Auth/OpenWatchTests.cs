@@ -134,7 +134,8 @@ public sealed class OpenWatchTests
         await AsRootAsync(host, "UserDelete", _losses["UserDelete"]);
         await PutAsync(host, leader);
 
-        (await EndOfAsync(observer.MoveNextAsync().AsTask())).Should().Be($"Unknown: {Denied}");
+        // If the observer's watch begins only after the deletion, the error has the prefix of a refused watch.
+        (await EndOfAsync(observer.MoveNextAsync().AsTask())).Should().StartWith("Unknown: ").And.EndWith(Denied);
     }
 
     [Fact]

@@ -175,7 +175,7 @@ public sealed class CertificateRulesTests : IDisposable
                 CertificateFile = server + ".pem",
                 KeyFile = server + ".key",
                 ClientCaFile = _folder.CaFile,
-                OnRejected = (_, reason) => refused.TrySetResult(reason),
+                OnRejected = (_, reason, _) => refused.TrySetResult(reason),
             }
         );
         using var channel = new GrpcChannel(

@@ -147,7 +147,7 @@ public sealed class RotationTests : IDisposable
             CertificateFile = certificate + ".pem",
             KeyFile = certificate + ".key",
             ClientCaFile = authorities,
-            OnRejected = (_, reason) => _rejected.Add(reason),
+            OnRejected = (_, reason, _) => _rejected.Add(reason),
             OnReplaced = material => _replaced.Add(material),
         };
 

@@ -307,7 +307,7 @@ public sealed class TlsTests : IDisposable
             CertificateFile = _folder.PathOf("server.pem"),
             KeyFile = _folder.PathOf("server.key"),
             ClientCaFile = _folder.CaFile,
-            OnRejected = (_, reason) => _rejected.Add(reason),
+            OnRejected = (_, reason, _) => _rejected.Add(reason),
         };
 
     private static Task<GrpcHost> StartAsync(TlsServerOptions tls, GrpcKestrelOptions? kestrel = null) =>

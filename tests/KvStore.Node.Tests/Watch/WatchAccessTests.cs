@@ -160,7 +160,8 @@ public sealed class WatchAccessTests : IWatchStreamSink, ITraceSink, IDisposable
     private void DeleteShop() => Apply(CommandKind.UserDelete, new AuthUserDeleteRequest { Name = "shop" });
 
     /// <summary>Does to the users what the installation of a snapshot does.</summary>
-    private void LoadUsersAnew() => _applier = new Applier(_keys, _store, new ApplierOptions(), this);
+    private void LoadUsersAnew() =>
+        _applier = new Applier(MvccStore.Open(_store, new MvccOptions(), this), _store, new ApplierOptions(), this);
 
     private WatchMessage Put() =>
         WatchMessage.Committed(Apply(CommandKind.Put, new PutRequest { Key = ByteString.CopyFromUtf8("a") }));

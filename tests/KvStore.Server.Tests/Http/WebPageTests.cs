@@ -32,6 +32,7 @@ public sealed class WebPageTests
         (await PutAsync(member, "v3", "http://127.0.0.1:8080")).Status.Should().Be(HttpStatusCode.Forbidden);
         (await PutAsync(member, "v3", $"http://{Rebound}", Rebound)).Status.Should().Be(HttpStatusCode.Forbidden);
         (await OpenSocketAsync(member, Foreign)).Should().Be(HttpStatusCode.Forbidden);
+        (await OpenSocketAsync(member, $"http://{Rebound}", Rebound, Firefox)).Should().Be(HttpStatusCode.Forbidden);
         (await BrowseAsync(HttpMethod.Post, member.Endpoint, "/v3/kv/put")).Should().Be(HttpStatusCode.Forbidden);
         (await BrowseAsync(HttpMethod.Get, member.Endpoint, "/debug/vars", Rebound))
             .Should()
@@ -45,6 +46,9 @@ public sealed class WebPageTests
         foreach (var name in new[] { member.Endpoint, "localhost:2379", "[::1]:2379", "store.example:2379" })
             (await PutAsync(member, "v3", $"http://{name}", name)).Status.Should().Be(HttpStatusCode.OK, name);
         (await OpenSocketAsync(member, $"http://{member.Endpoint}")).Should().Be(HttpStatusCode.SwitchingProtocols);
+        (await OpenSocketAsync(member, "http://service:2379", "service:2379"))
+            .Should()
+            .Be(HttpStatusCode.SwitchingProtocols);
         (await BrowseAsync(HttpMethod.Get, metrics, "/metrics")).Should().Be(HttpStatusCode.OK);
     }
 
@@ -170,11 +174,18 @@ public sealed class WebPageTests
         return (response.StatusCode, await response.Content.ReadAsStringAsync());
     }
 
-    private static async Task<HttpStatusCode> OpenSocketAsync(ServerProcess member, string origin)
+    private static async Task<HttpStatusCode> OpenSocketAsync(
+        ServerProcess member,
+        string origin,
+        string? host = null,
+        string? userAgent = null
+    )
     {
         using var socket = new ClientWebSocket();
         socket.Options.CollectHttpResponseDetails = true;
         socket.Options.SetRequestHeader("Origin", origin);
+        socket.Options.SetRequestHeader("Host", host);
+        socket.Options.SetRequestHeader("User-Agent", userAgent);
         await socket
             .ConnectAsync(new Uri($"ws://{member.Endpoint}/v3/watch"), CancellationToken.None)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);

@@ -52,6 +52,11 @@ internal static class ServerOptionsReader
         var joins = ReadJoins(settings);
         var hasLog = HasLog(walDirectory ?? Path.Combine(dataDirectory, "member", "wal"));
         var cluster = ReadClusterOfNewMember(settings, name, advertisePeer, joins, hasLog);
+        if (!joins && !hasLog && settings.RootPasswordVariable is { } password)
+            throw new ConfigurationException(
+                $"{password} creates no user in KvStore, so the new cluster would be open to everybody; "
+                    + "start without that variable, and run \"kvctl auth enable\" before others can reach the member"
+            );
         if (joins && !hasLog)
             advertisePeer = UrlsOfJoiningMember(settings, name, cluster[name], advertisePeer);
         // As in etcd, a configuration file is exempt from this check: a missing key means the default.
@@ -171,7 +176,7 @@ internal static class ServerOptionsReader
 
     /// <summary>
     /// Refuses a name with bytes that are not UTF-8. .NET reads them as U+FFFD, so the member would start empty in
-    /// another directory. That directory is accepted if it exists, because an earlier release put the data there.
+    /// another directory. That directory is accepted if it exists, because 0.1.1 has put the data there.
     /// </summary>
     private static string WithoutLostBytes(Settings settings, ServerFlag flag, string directory) =>
         directory.Contains('\uFFFD', StringComparison.Ordinal) && !Directory.Exists(directory)

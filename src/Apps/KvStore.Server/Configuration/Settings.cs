@@ -20,13 +20,22 @@ internal sealed class Settings
 
     public string? ConfigFilePath { get; private set; }
 
+    /// <summary>Bitnami's variable that asks for authentication, if it is set. KvStore creates no user from it.</summary>
+    public string? RootPasswordVariable { get; private init; }
+
     public FeatureGates Gates { get; private set; } = FeatureGates.Read("", out _);
 
     public void Warn(string warning) => _warnings.Add(warning);
 
     public static Settings Join(CommandLineResult commandLine, IReadOnlyDictionary<string, string> environment)
     {
-        var settings = new Settings();
+        string[] passwords = ["ETCD_ROOT_PASSWORD", "ETCD_ROOT_PASSWORD_FILE"];
+        var settings = new Settings
+        {
+            RootPasswordVariable = Array.Find(passwords, variable =>
+                environment.GetValueOrDefault(variable, "").Length > 0
+            ),
+        };
         var path = commandLine.Values.GetValueOrDefault(ConfigFileFlag.Name, "");
         if (path.Length == 0)
             path = VariableValue.Clean(environment.GetValueOrDefault(ConfigFileFlag.Variable, ""));

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Net;
 using System.Security.Authentication;
 using System.Security.Cryptography;
 using KvStore.Grpc;
@@ -10,6 +11,9 @@ namespace KvStore.Server;
 
 internal static class TlsSetup
 {
+    /// <summary>The limit of RFC 5280. A refused client may send any longer name.</summary>
+    private const int LoggedNameLengthMax = 64;
+
     /// <summary>Null: connect without a client certificate, and verify servers with the platform's CAs.</summary>
     public static TlsClientOptions? ForPeers(ServerOptions options)
     {
@@ -46,12 +50,7 @@ internal static class TlsSetup
             ReverseNames = AddressNames.FindHereAsync,
             Protocols = TlsVersions.Between(options.TlsMinVersion, options.TlsMaxVersion),
             CipherSuites = options.CipherSuites,
-            OnRejected = (remote, reason) =>
-                logger.Warn(
-                    $"rejected connection on {role} endpoint",
-                    ("remote-addr", remote?.ToString()),
-                    ("error", reason)
-                ),
+            OnRejected = (remote, reason, name) => LogRejection(logger, role, remote, reason, name),
             OnReplaced = material =>
             {
                 logger.Info(
@@ -97,6 +96,14 @@ internal static class TlsSetup
                 logger
             );
         return read;
+    }
+
+    private static void LogRejection(ILogger logger, string role, EndPoint? remote, string reason, string name)
+    {
+        List<(string, object?)> fields = [("remote-addr", remote?.ToString())];
+        if (name.Length > 0)
+            fields.Add(("common-name", name[..Math.Min(name.Length, LoggedNameLengthMax)]));
+        logger.Warn($"rejected connection on {role} endpoint", [.. fields, ("error", reason)]);
     }
 
     /// <summary>

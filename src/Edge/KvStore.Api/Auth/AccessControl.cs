@@ -83,11 +83,15 @@ public sealed class AccessControl(EtcdServices services, AccessOptions options)
     {
         if (!WebPages.AreOfBrowser(http.Request.Headers))
             return false;
-        if (!GrpcKestrel.IsEncrypted(http) && !IsOwnName(HostOf(http.Request)))
+        // WebSocket libraries name the member as their origin, by whichever name they reach it.
+        var isOwnOrigin = IsOriginOf(http.Request, origin);
+        if (isOwnOrigin && JsonSocket.IsAskedFor(http.Request) && !WebPages.NamesBrowser(http.Request.Headers))
+            return false;
+        // TLS proves the name only if the page's own connection has it, and a proxy may have added it.
+        if (!IsOwnName(HostOf(http.Request)) && (origin.Length > 0 || !GrpcKestrel.IsEncrypted(http)))
             return true;
-        // A member serves no scripts, so a request from its own origin comes from a WebSocket library.
         if (origin.Length > 0)
-            return !IsOriginOf(http.Request, origin);
+            return !isOwnOrigin;
         // A GET changes nothing, and without an origin, only the person who opened it can read its answer.
         return !HttpMethods.IsGet(http.Request.Method) && !HttpMethods.IsHead(http.Request.Method);
     }

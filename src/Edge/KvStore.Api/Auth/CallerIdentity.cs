@@ -196,6 +196,8 @@ internal sealed class CallerIdentity(
         // With a named certificate, etcd refuses even the JSON calls that need no user.
         var isNamed = call.PeerCertificate is { } certificate && NameOf(certificate).Length > 0;
         var isBarred = isNamed && ObstacleToCertificate(call) == AuthRefusalReason.CertificateNotListed;
+        // A page's write must not reach the log, where it may follow the end of authentication.
+        isBarred |= WebPages.NeedsLogin(call);
         return new Identity(table, Caller.None, isBarred ? EtcdErrors.UserEmpty : null);
     }
 

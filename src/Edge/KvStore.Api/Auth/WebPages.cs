@@ -38,7 +38,11 @@ internal static class WebPages
         headers.Origin.Count > 0
         || headers.Referer.Count > 0
         || headers.ContainsKey(FetchSite)
-        || headers.UserAgent.ToString().Contains("Gecko", StringComparison.Ordinal);
+        || NamesBrowser(headers);
+
+    /// <summary>True if the User-Agent is a browser's. A page cannot change that of a WebSocket.</summary>
+    public static bool NamesBrowser(IHeaderDictionary headers) =>
+        headers.UserAgent.ToString().Contains("Gecko", StringComparison.Ordinal);
 
     private sealed class LoginRequirement;
 }

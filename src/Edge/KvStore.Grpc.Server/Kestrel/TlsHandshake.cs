@@ -16,7 +16,7 @@ namespace KvStore.Grpc.Server;
 /// A refused certificate gets no TLS alert: on Linux, .NET 10 checks it after OpenSSL has finished the handshake, and
 /// cannot send an alert then. This ends with a runtime that has https://github.com/dotnet/runtime/pull/115996.
 /// </remarks>
-internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions options)
+internal sealed class TlsHandshake
 {
     /// <summary>How long an alert may wait to be sent. It only waits if the other side does not read.</summary>
     private static readonly TimeSpan _alertWaitMax = TimeSpan.FromSeconds(5);
@@ -28,12 +28,20 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
     /// </summary>
     private static readonly TimeSpan _lookupTimeMax = TimeSpan.FromSeconds(30);
 
-    private readonly TlsMaterialSource _source = new(
-        new TlsFiles(tls.CertificateFile, tls.KeyFile, tls.ClientCaFile, tls.CrlFile),
-        tls.OnUnreadable,
-        tls.OnReplaced
-    );
-    private readonly ClientCertificateRules _rules = new(tls);
+    private readonly TlsServerOptions _tls;
+    private readonly GrpcKestrelOptions _options;
+    private readonly TlsMaterialSource _source;
+    private readonly ClientCertificateRules _rules;
+    private readonly AdmittedClients _admitted;
+
+    public TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions options)
+    {
+        (_tls, _options) = (tls, options);
+        var files = new TlsFiles(tls.CertificateFile, tls.KeyFile, tls.ClientCaFile, tls.CrlFile);
+        _source = new TlsMaterialSource(files, tls.OnUnreadable, tls.OnReplaced);
+        _rules = new ClientCertificateRules(tls);
+        _admitted = new AdmittedClients(_source, tls, options.Time);
+    }
 
     /// <summary>
     /// Reads the files now, so that these certificates stay in use if the files are damaged before the first handshake.
@@ -51,7 +59,7 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
         );
         if (await AuthenticateAsync(ssl, attempt, connection).ConfigureAwait(false) is { } reason)
         {
-            tls.OnRejected?.Invoke(connection.RemoteEndPoint, reason);
+            _tls.OnRejected?.Invoke(connection.RemoteEndPoint, reason, attempt.Shown?.CommonName ?? "");
             if (attempt.MayHaveAlert)
                 await SendAlertAsync(connection).ConfigureAwait(false);
             connection.Abort(new ConnectionAbortedException("tls handshake: " + reason));
@@ -74,14 +82,17 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
         // the next flush.
         var output = PipeWriter.Create(ssl, new StreamPipeWriterOptions(minimumBufferSize: 16 * 1024, leaveOpen: true));
         records.Gathers = true;
+        if (attempt.Shown is { } shown)
+            _admitted.Add(connection, shown);
         try
         {
             connection.Transport = new Duplex(input, output);
             var isHttp2 = ssl.NegotiatedApplicationProtocol == SslApplicationProtocol.Http2;
-            await GrpcKestrel.ServeAsync(connection, isHttp2, options, next).ConfigureAwait(false);
+            await GrpcKestrel.ServeAsync(connection, isHttp2, _options, next).ConfigureAwait(false);
         }
         finally
         {
+            _admitted.Remove(connection);
             await input.CompleteAsync().ConfigureAwait(false);
             await CloseQuietlyAsync(output, ssl).ConfigureAwait(false);
             connection.Transport = clear;
@@ -91,7 +102,7 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
     /// <summary>Null if the other side is accepted, else the reason.</summary>
     private async ValueTask<string?> AuthenticateAsync(SslStream ssl, Attempt attempt, ConnectionContext connection)
     {
-        using var limit = new CancellationTokenSource(options.HandshakeTimeout, options.Time);
+        using var limit = new CancellationTokenSource(_options.HandshakeTimeout, _options.Time);
         var timedOut = "tls: handshake timed out";
         try
         {
@@ -133,19 +144,19 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
     private async Task SendAlertAsync(ConnectionContext connection)
     {
         await connection.Transport.Output.CompleteAsync().ConfigureAwait(false);
-        await Task.Delay(_alertWaitMax, options.Time, connection.ConnectionClosed)
+        await Task.Delay(_alertWaitMax, _options.Time, connection.ConnectionClosed)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
     }
 
     private SslServerAuthenticationOptions ServerOptions(TlsMaterial material, Attempt attempt)
     {
-        var asksForCertificate = tls.ClientCaFile is not null;
+        var asksForCertificate = _tls.ClientCaFile is not null;
         return new SslServerAuthenticationOptions
         {
             ServerCertificateContext = material.OwnContext,
             ClientCertificateRequired = asksForCertificate,
-            EnabledSslProtocols = tls.Protocols,
-            ApplicationProtocols = options.SpeaksHttp2
+            EnabledSslProtocols = _tls.Protocols,
+            ApplicationProtocols = _options.SpeaksHttp2
                 ? [SslApplicationProtocol.Http2, SslApplicationProtocol.Http11]
                 : [SslApplicationProtocol.Http11],
             CertificateChainPolicy = HandshakePolicy.Create(),
@@ -156,6 +167,8 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
             RemoteCertificateValidationCallback = asksForCertificate
                 ? (_, certificate, chain, _) =>
                 {
+                    if (certificate is X509Certificate2 leaf)
+                        attempt.Shown = new ShownCertificate(leaf, chain, material, _options.Time.GetUtcNow());
                     attempt.Refusal = Refusal(certificate, chain, material);
                     return attempt.Refusal is null;
                 }
@@ -165,7 +178,7 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
 
     private CipherSuitesPolicy? CipherSuites()
     {
-        if (tls.CipherSuites is not { Count: > 0 } suites || OperatingSystem.IsWindows() || OperatingSystem.IsMacOS())
+        if (_tls.CipherSuites is not { Count: > 0 } suites || OperatingSystem.IsWindows() || OperatingSystem.IsMacOS())
             return null;
 #pragma warning disable CA1416 // Checked above: only Windows and macOS choose ciphers by system policy.
         return new CipherSuitesPolicy(suites);
@@ -224,6 +237,9 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
 
     private sealed class Attempt
     {
+        /// <summary>Null if the client has sent no certificate.</summary>
+        public ShownCertificate? Shown { get; set; }
+
         /// <summary>Why the validation callback refused the certificate, or null.</summary>
         public string? Refusal { get; set; }
 

@@ -5,7 +5,7 @@ using System.Security.Authentication;
 
 namespace KvStore.Grpc.Server;
 
-/// <summary>Certificates of a listener. Changed files are read again at the next handshake.</summary>
+/// <summary>Certificates of a listener. Changed files are read again, and also hold for open connections.</summary>
 public sealed record TlsServerOptions
 {
     /// <summary>The PEM file with our certificate and its intermediates.</summary>
@@ -48,8 +48,11 @@ public sealed record TlsServerOptions
     /// <summary>The allowed cipher suites. Null: the system's, which include no weak ones.</summary>
     public IReadOnlyList<TlsCipherSuite>? CipherSuites { get; init; }
 
-    /// <summary>Called for every refused connection, with the reason. Any thread; must not throw.</summary>
-    public Action<EndPoint?, string>? OnRejected { get; init; }
+    /// <summary>
+    /// Called for every refused connection, with the reason and the unverified common name of its certificate, which
+    /// may be empty. Any thread; must not throw.
+    /// </summary>
+    public Action<EndPoint?, string, string>? OnRejected { get; init; }
 
     /// <summary>Called when changed files were read and are in use. Any thread; must not throw.</summary>
     internal Action<TlsMaterial>? OnReplaced { get; init; }

@@ -80,17 +80,13 @@ public sealed class ComposeTests : IAsyncLifetime
         (await AttemptAsync("on etcd1 etcdctl get a")).Errors.Should().Contain("user name is empty");
     }
 
-    /// <summary>docs/operate/compose.md warns that ETCD_ROOT_PASSWORD has no effect on a new volume.</summary>
     [Fact]
-    public async Task BitnamisStyle_OnANewVolume_IgnoresThePassword()
+    public async Task BitnamisStyle_OnANewVolume_StartsWithoutTheUser()
     {
-        await UpAsync(WithBitnamisVariables(Regex.Replace(_blocks["bitnami"], " *user: .*\n", "")));
+        await UpAsync(Regex.Replace(_blocks["bitnami"], " *user: .*\n", ""));
 
         await UntilAsync("on etcd1 etcdctl put a b");
-        (await ShellAsync("logs etcd1"))
-            .Should()
-            .Contain("unrecognized environment variable ETCD_ROOT_PASSWORD")
-            .And.NotContain("secret");
+        (await ShellAsync("on etcd1 etcdctl get a")).Should().Be("a\nb\n");
     }
 
     private static string WithBitnamisVariables(string file) =>
