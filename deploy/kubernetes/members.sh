@@ -349,6 +349,7 @@ restore() {
   stay_stopped_on_failure
   for ((n = 0; n < size; n++)); do
     if ! report=$(restore_volume $n "$bump" 2>&1); then
+      [[ "$report" != *'revision would fall'* ]] || die "$report; for this script, set REVISION to the higher number, and run it again"
       # kvctl asks for this if the old data has lost its log, or if the file system cannot exchange directories, as NFS.
       [[ "$report" = *' away, and run this again'* ]] || die "$report"
       set_data_aside $n

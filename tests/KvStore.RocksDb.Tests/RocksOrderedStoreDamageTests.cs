@@ -187,13 +187,13 @@ public abstract class RocksOrderedStoreDamageTests : IDisposable
         reported.Should().Equal(_directory);
     }
 
-    /// <summary>A read of a directory fails with an error of the system, as that of a bad sector does.</summary>
+    /// <summary>A read of this process's memory at address 0 fails with EIO, as that of a bad sector does.</summary>
     [Fact]
     public void Provider_ReadThatFailsAtOpening_IsReportedWithTheDirectory()
     {
         var current = Path.Combine(_directory, "CURRENT");
         File.Delete(current);
-        Directory.CreateDirectory(current);
+        File.CreateSymbolicLink(current, "/proc/self/mem");
         var reported = new List<(string, StorageFailure)>();
         var stores = new RocksOrderedStoreProvider(new())
         {

@@ -55,7 +55,9 @@ public sealed partial class OneRestoreTests : IDisposable
     public async Task ClusterRestore_WithBadInput_WritesNothing_AndNeverReplacesAFile()
     {
         await CreateAsync("a");
-        await _machine.ShellAsync("head -c 5000 backup.db > cut.db; { head -c -32 backup.db; printf %32s; } > changed.db");
+        await _machine.ShellAsync(
+            "head -c 5000 backup.db > cut.db; { head -c -32 backup.db; printf %32s; } > changed.db"
+        );
 
         await RefusedAsync("cut.db", _machine.PathOf("cut.db"));
         await RefusedAsync("its SHA-256 does not match", _machine.PathOf("changed.db"));
@@ -148,6 +150,21 @@ public sealed partial class OneRestoreTests : IDisposable
     }
 
     [Fact]
+    public async Task File_ThatIsOlderThanADay_IsRefused_UnlessItsRestoreIsDone()
+    {
+        await CreateAsync("a");
+        await _machine.RunAsync(Prepare(Backup));
+        await StopAsync();
+
+        _machine.Time = new FakeTimeProvider(DateTimeOffset.UtcNow.AddHours(25));
+        (await _machine.RefusedAsync(Restore("a"))).Should().Contain("older than a day");
+        _machine.Time = new FakeTimeProvider(DateTimeOffset.UtcNow.AddHours(23));
+        (await _machine.RunAsync(Restore("a"))).Should().StartWith("changed: ");
+        _machine.Time = new FakeTimeProvider(DateTimeOffset.UtcNow.AddHours(25));
+        (await _machine.RunAsync(Restore("a"))).Should().StartWith("unchanged: ");
+    }
+
+    [Fact]
     public async Task RestoredMember_WithoutItsData_FoundsNoCluster()
     {
         await CreateAsync("a");
@@ -217,7 +234,10 @@ public sealed partial class OneRestoreTests : IDisposable
         await _machine.InFolderAsync(["cluster", "create", .. names.Select(_machine.Address)]);
         foreach (var name in names)
         {
-            await File.WriteAllTextAsync(_machine.SettingsOf(name), $"ETCD_DATA_DIR={_machine.PathOf("data-" + name)}\n");
+            await File.WriteAllTextAsync(
+                _machine.SettingsOf(name),
+                $"ETCD_DATA_DIR={_machine.PathOf("data-" + name)}\n"
+            );
             await _machine.RunAsync(_machine.Install(name));
         }
 
@@ -236,7 +256,8 @@ public sealed partial class OneRestoreTests : IDisposable
 
     private Task UntilArchivedAsync(string value) =>
         Until.TrueAsync(async () =>
-            (await _machine.AttemptAsync([.. _machine.At("a"), "archive", "get", Archive, "k"])).Output == $"k\n{value}\n"
+            (await _machine.AttemptAsync([.. _machine.At("a"), "archive", "get", Archive, "k"])).Output
+            == $"k\n{value}\n"
         );
 
     private string[] Prepare(params string[] words) =>
@@ -256,7 +277,11 @@ public sealed partial class OneRestoreTests : IDisposable
         var kills = await _machine.KillAtEachRenameAsync(Restore("b"), ["data-b", "etc-b"], async () =>
         {
             if (!_machine.Files(_machine.PathOf("data-b/member")).SequenceEqual(old))
-                EnvironmentFile.Read(_machine.SettingsOf("b")).Values["ETCD_INITIAL_CLUSTER_STATE"].Should().Be("existing");
+                EnvironmentFile
+                    .Read(_machine.SettingsOf("b"))
+                    .Values["ETCD_INITIAL_CLUSTER_STATE"]
+                    .Should()
+                    .Be("existing");
             await _machine.RunAsync(Restore("b"));
             var kept = Directory.GetDirectories(_machine.PathOf("data-b"), "before-*").Max(StringComparer.Ordinal);
             _machine.Files(kept + "/member").Should().Equal(old);
@@ -283,7 +308,11 @@ public sealed partial class OneRestoreTests : IDisposable
         {
             var fields = await _machine.RunAsync([.. _machine.At(name), "get", "k", "-w=fields"]);
             RevisionIn(fields).Should().BeGreaterThan(above);
-            states.Add(string.Concat(fields.Split('\n').Where(static line => !line.Contains("MemberID") && !line.Contains("Term"))));
+            states.Add(
+                string.Concat(
+                    fields.Split('\n').Where(static line => !line.Contains("MemberID") && !line.Contains("Term"))
+                )
+            );
             (await _machine.RunAsync(Restore(name))).Should().StartWith("unchanged: ");
         }
 

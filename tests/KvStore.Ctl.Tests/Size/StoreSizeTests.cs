@@ -151,8 +151,12 @@ public sealed class StoreSizeTests : IDisposable
         await PrintsAsync("snapshot save backup.db", "Snapshot saved");
         await PrintsAsync("snapshot status backup.db --verify -w json", $"\"totalKey\":{_data.Keys},");
         await StepAsync("snapshot restore backup.db --data-dir restored");
-        Delete("backup.db");
         await PrintsAsync("hashkv --data-dir restored", $"{_hash}, ");
+        Delete("restored");
+        await PrintsAsync("cluster restore backup.db --initial-cluster a=http://127.0.0.1:1", "changed: ");
+        Delete("backup.db");
+        await PrintsAsync("member restore cluster.restore --data-dir restored --name a", "changed: ");
+        Delete("cluster.restore");
         Delete("restored");
     }
 

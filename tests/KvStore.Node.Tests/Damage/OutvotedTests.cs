@@ -64,6 +64,32 @@ public sealed class OutvotedTests
     }
 
     [Fact]
+    public void OutvotedMember_StaysSo_IfALaterVerdictCannotBeSaved()
+    {
+        Compare("abb");
+        _odd.Disk.CapacityBytes = 0;
+
+        _odd.Node!.Agreements.Record(new MemberId(99), new DigestVerdict(new LogIndex(30), Differs: true), []);
+
+        _odd.Node.Agreements.IsSaved.Should().BeFalse();
+        var stored = new PeerAgreements(new AgreementFile(_odd.Disk, _scene.Options));
+        stored.IsOutvotedAmong(_odd.Status.Members).Should().BeTrue();
+    }
+
+    [Fact]
+    public void OutvotedLeader_PassesOverAVoterThatHasItsData()
+    {
+        Cluster.Network.Priorities = member => member == _first.Id ? LeaderPriority.Max : LeaderPriority.Default;
+        var agreements = _odd.Node!.Agreements;
+        agreements.Record(_second.Id, new DigestVerdict(new LogIndex(10), Differs: true) { Outvotes = true }, []);
+        agreements.Record(_first.Id, new DigestVerdict(new LogIndex(10), Differs: false), []);
+
+        Cluster.Until(() => _first.Status.IsLeader || _second.Status.IsLeader, "a successor");
+
+        _second.Status.IsLeader.Should().BeTrue();
+    }
+
+    [Fact]
     public void OutvotedMember_StaysSo_WhileOneOfTheMajorityIsAMember()
     {
         Compare("abb");

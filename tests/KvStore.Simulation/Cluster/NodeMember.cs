@@ -337,7 +337,6 @@ internal sealed class NodeMember : IReplies<Reply>
     public void FillDisk(TimeSpan until, long freeBytes)
     {
         _run.World.Sometimes("fault: disk full");
-        _run.Damage?.Differing.OnDiskFault(this);
         _isDiskFull = true;
         Disk.CapacityBytes = Disk.UsedBytes + freeBytes;
         _run.World.After(until, () =>

@@ -172,6 +172,8 @@ internal sealed class SimulatedRepairs
         var verdicts = _agreements.Compare(node.Status, Differing.DigestOf(_member), voter =>
             Reach(voter) is { } peer ? Differing.DigestOf(peer) : []
         );
+        if (!_agreements.IsSaved)
+            Differing.OnDiskFault(_member);
         var differing = verdicts.Where(static compared => compared.Value.Differs);
         Differing.OnSeen(_member, [.. differing.Select(compared => Reach(compared.Key)!)]);
     }

@@ -7,6 +7,7 @@ import hashlib
 import json
 import os
 import re
+import time
 from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any
@@ -14,6 +15,9 @@ from typing import Any
 from ..module_utils.system import Failure, read_text, rename, sync
 from .cluster import Cluster
 from .site import Host, Site
+
+# `kvctl member restore` refuses an older file.
+_RESTORE_FILE_SECONDS_MAX = 24 * 60 * 60
 
 
 def backup(site: Site) -> dict[str, Any]:
@@ -112,7 +116,8 @@ def _restore_file(site: Site, backup_file: Path, key: str, replicas: list[str]) 
         "--read-replicas", _listed([host for host in hosts if host.name in replicas]))
     choices = (*members, "--above", site.text("kvstore_above", "0"))
     file = _backup_folder(site) / f"kvstore-{hashlib.sha256(repr((key, choices)).encode()).hexdigest()[:16]}.restore"
-    if not (file.exists() and any(host.found.restore.get("key") == key for host in hosts)):
+    is_recent = file.exists() and time.time() - file.stat().st_mtime < _RESTORE_FILE_SECONDS_MAX
+    if not (is_recent and any(host.found.restore.get("key") == key for host in hosts)):
         delete_restore_file(site)
         file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         site.kvctl("cluster", "restore", backup_file, *choices, "--output", file)

@@ -38,6 +38,7 @@ internal sealed class SnapshotOrigin : IDisposable
         _status switch
         {
             null => $"{_endpoint} has not given its status ({MemberReading.Words(_failure)})",
+            { Conditions.Outvoted: true } => $"the data of {_endpoint} differs from the majority's",
             { Leader: 0 } => $"{_endpoint} has no leader",
             { IsLearner: true, IsReadReplica: false } => $"{_endpoint} is a learner",
             _ when _failure is not null => $"{_endpoint} serves no current read ({MemberReading.Words(_failure)})",
@@ -45,7 +46,8 @@ internal sealed class SnapshotOrigin : IDisposable
         };
 
     /// <summary>A member that has just been cut off, or is far behind, still names a leader.</summary>
-    private bool IsCutOff => _status is not null && (_status.Leader == 0 || HasTimedOut);
+    private bool IsCutOff =>
+        _status is not (null or { Conditions.Outvoted: true }) && (_status.Leader == 0 || HasTimedOut);
 
     private bool HasTimedOut =>
         _failure
@@ -125,7 +127,10 @@ internal sealed class SnapshotOrigin : IDisposable
 
     /// <summary>
     /// The revision comes first, because a restore lowers the index. The index also counts changes of users and leases.
+    /// An outvoted member gives no snapshot, so it comes last.
     /// </summary>
     private static (long Revision, ulong Applied) ProgressOf(StatusResponse? status) =>
-        status is null ? (-1, 0) : (status.Header?.Revision ?? 0, status.RaftAppliedIndex);
+        status is null or { Conditions.Outvoted: true }
+            ? (-1, 0)
+            : (status.Header?.Revision ?? 0, status.RaftAppliedIndex);
 }

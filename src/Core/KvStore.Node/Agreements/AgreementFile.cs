@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Collections.Immutable;
+using System.Linq;
 using KvStore.Platform;
 using KvStore.Primitives;
 
@@ -43,18 +44,23 @@ public sealed class AgreementFile(IFileSystem files, NodeOptions options)
     }
 
     /// <summary>
-    /// Removes the old file first. An agreement that no longer holds must not stay, even if the disk is full.
+    /// Removes the old file first, because an agreement that no longer holds must not stay, even if the disk is full.
+    /// But a file that says that this member is outvoted stays until the new one is whole.
     /// </summary>
     internal bool TryWrite(ImmutableDictionary<MemberId, DigestVerdict> verdicts)
     {
+        var isStaged = Read().Values.Any(static stored => stored.Outvotes);
+        var written = isStaged ? Path + ".new" : Path;
         try
         {
-            using (var file = files.Create(Path))
+            using (var file = files.Create(written))
             {
                 file.WriteAt(0, Encode(verdicts));
                 file.Sync();
             }
 
+            if (isStaged)
+                files.Rename(written, Path);
             files.SyncDirectory(options.StoreDirectory);
             return true;
         }

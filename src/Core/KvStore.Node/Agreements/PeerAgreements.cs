@@ -27,6 +27,8 @@ public sealed class PeerAgreements(AgreementFile? file)
     public Agreement With(MemberId peer) =>
         _verdicts.TryGetValue(peer, out var verdict) ? verdict.Agreement : Agreement.Unknown;
 
+    public bool IsOutvotedBy(MemberId peer) => _verdicts.TryGetValue(peer, out var verdict) && verdict.Outvotes;
+
     /// <summary>True if this member's data is known to differ from the majority's.</summary>
     /// <param name="members">The present members of the cluster.</param>
     public bool IsOutvotedAmong(IEnumerable<Member> members)

@@ -144,9 +144,14 @@ internal sealed class PreferredLeader(
 
     /// <summary>
     /// True if the peer could lead now. A member that a CORRUPT alarm names cannot: it would hand the leadership back.
+    /// A slow member will do if it outvotes this one.
     /// </summary>
     private bool IsHealthy(in PeerStatus peer) =>
-        peer is { IsLearner: false, IsPrompt: true, Health: MemberHealth.Healthy, State: ReplicationState.Replicate }
+        peer is { IsLearner: false, IsPrompt: true, State: ReplicationState.Replicate }
+        && (
+            peer.Health == MemberHealth.Healthy
+            || (peer.Health == MemberHealth.Slow && agreements.IsOutvotedBy(peer.Member))
+        )
         && peer.Match >= _committed.Due
         && !store.Applied.IsNamedCorrupt(peer.Member);
 }

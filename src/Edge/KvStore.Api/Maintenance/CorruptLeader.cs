@@ -1,5 +1,6 @@
 using KvStore.Node;
 using KvStore.Primitives;
+using KvStore.Raft;
 
 namespace KvStore.Api;
 
@@ -20,12 +21,15 @@ public sealed class CorruptLeader(IKvNode node, NodeCalls calls)
             return;
         // All members may be damaged, so a damaged leader stays until some member needs its snapshot.
         var blocksMember = status.CatchUpReports.Any(static report => report.Problem == CatchUpProblem.LeaderDamaged);
-        if (!applied.IsNamedCorrupt(status.Self) && !(blocksMember && node.Damage is not null))
+        var isCorrupt = applied.IsNamedCorrupt(status.Self);
+        if (!isCorrupt && !(blocksMember && node.Damage is not null))
             return;
         var successor = status
             .Peers.Where(peer =>
                 peer is { IsLearner: false, RecentlyActive: true } && !applied.IsNamedCorrupt(peer.Member)
             )
+            // A voter that is slow or outvoted would hand the leadership back to a leader that is only damaged.
+            .Where(peer => isCorrupt || peer is { Health: MemberHealth.Healthy, State: ReplicationState.Replicate })
             .OrderByDescending(peer => peer.Match.Value)
             .Select(peer => peer.Member)
             .FirstOrDefault();

@@ -81,6 +81,7 @@ internal sealed class MaintenanceService(
                 : null,
             StoreDamage = node.Damage ?? "",
             LogDamage = node.LogDamage ?? "",
+            Outvoted = node.IsOutvoted,
             RecentRepairs = (uint)options.RecentRepairs(),
             KeysBeyondMemory = quota.Keys.IsFull && !status.IsLearner,
             Alarms =

@@ -187,8 +187,10 @@ public sealed class KubeadmTests(Releases releases, ITestOutputHelper output)
         await cluster.ShareAsync("cluster.restore");
         await SpoilRestoreAsync(cluster.First);
         await cluster.RunBlockAsync("restore");
-        (await cluster.First.RunBlockAsync("restore")).Should().Contain("unchanged: ");
         await cluster.StartPodsAsync();
+        (await cluster.First.RunBlockAsync("restore"))
+            .Should()
+            .Contain("unchanged: ", "a repeat must not stop the member");
 
         (await VotersAsync(cluster.First)).Should().Be("node1 node2 node3");
         foreach (var node in cluster.Nodes)

@@ -86,7 +86,10 @@ internal sealed class DirectoryExport(Invocation call, ExportWriter writer)
             Observe = static () => null,
             OnStep = call.Stopping.ThrowIfCancellationRequested,
         };
-        return source.OpenEvenWithoutLog();
+        var data = source.OpenEvenWithoutLog();
+        if (new PeerAgreements(new AgreementFile(_files, own)).IsOutvotedAmong(data.Members))
+            Warn("this member's data was seen to differ from the majority's, so it may be wrong");
+        return data;
     }
 
     private Revision Write(RecoveredData data, RangeRequest request)

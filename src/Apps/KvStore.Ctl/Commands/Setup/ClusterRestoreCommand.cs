@@ -63,7 +63,9 @@ internal sealed class ClusterRestoreCommand(Invocation call, string output, List
     {
         if (call.Value(ArchiveFlag))
             return ArchiveVariables.UrlOf(call, furtherArguments: 0)
-                ?? throw CtlException.BadArguments($"--archive needs one URL as its argument, or {ArchiveVariables.Url}");
+                ?? throw CtlException.BadArguments(
+                    $"--archive needs one URL as its argument, or {ArchiveVariables.Url}"
+                );
         if (Array.Find(ArchiveFlags, call.IsGiven) is { } flag)
             throw CtlException.BadArguments($"{flag.Name} needs --archive");
         call.RequireArguments(1, "cluster restore needs one backup, such as backup.db, or --archive");
@@ -81,7 +83,7 @@ internal sealed class ClusterRestoreCommand(Invocation call, string output, List
             throw CtlException.BadArguments("--output needs the name of a file");
         if (Path.Exists(path))
             throw Outcome.Refusal(
-                $"{path} exists; finish its restore with \"kvctl member restore\". For a new restore, delete it, and give all members the new file"
+                $"{path} exists; for a new restore, delete it, and give all members the new file. To finish its restore instead, run \"kvctl member restore\""
             );
         if (!Directory.Exists(Path.GetDirectoryName(Path.GetFullPath(path))))
             throw Outcome.Refusal($"open {path}: no such file or directory");

@@ -11,6 +11,9 @@ namespace KvStore.Ctl;
 /// <summary>Replaces the data of the member on this machine by that of a <see cref="RestoreFile"/>.</summary>
 internal static class MemberRestoreCommand
 {
+    /// <summary>Enough to copy and restore the largest store.</summary>
+    private static readonly TimeSpan _ageMax = TimeSpan.FromDays(1);
+
     private static Flag<string> NameFlag => Flag.Text("--name", "", "The member's name; needed only with --data-dir");
 
     public static CtlCommand Definition { get; } =
@@ -89,9 +92,8 @@ internal static class MemberRestoreCommand
     )
     {
         var plan = file.Plan;
-        var guard = new RevisionGuard(
-            directories,
-            static revision => $"make a new file for all members with \"kvctl cluster restore --above {revision}\""
+        var guard = new RevisionGuard(directories, static revision =>
+            $"make a new file for all members with \"kvctl cluster restore --above {revision}\""
         );
         var replacement = new DataReplacement(call, directories)
         {
@@ -101,6 +103,7 @@ internal static class MemberRestoreCommand
         };
         RestoredData Read(Func<SnapshotSource, Revision> read)
         {
+            RefuseOld(plan, call.Environment.Time.GetUtcNow());
             if (machine?.LastRestore is { } last && plan.Revision <= last)
                 throw guard.NotAbove(plan.Revision, last);
             if (!self.IsReadReplica && File.Exists(directories.ReadReplicaMarker))
@@ -123,6 +126,19 @@ internal static class MemberRestoreCommand
             () => Read(source => SnapshotRestore.Verify(source, plan.Bump)),
             store => Read(source => Fill(store, source, plan))
         );
+    }
+
+    /// <summary>
+    /// A new machine knows nothing of earlier restores, so only the age shows a file that is left over from one. The
+    /// file's term is the time at which it was made.
+    /// </summary>
+    private static void RefuseOld(RestorePlan plan, DateTimeOffset now)
+    {
+        if (plan.Term < RestoreClock.TermAt(now - _ageMax))
+            throw Outcome.Refusal(
+                "the file is older than a day, so clients may have seen higher revisions; make a new file for all members, "
+                    + "or replace this member if the others serve already"
+            );
     }
 
     private static Revision Fill(IOrderedStore store, SnapshotSource source, RestorePlan plan)
