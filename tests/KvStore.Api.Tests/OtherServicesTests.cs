@@ -92,8 +92,8 @@ public sealed class OtherServicesTests : IAsyncLifetime
         _host.Member.Status = _host.Member.Status with { Role = NodeRole.Follower, Leader = new MemberId(0xB) };
         _host.Peers.Answer = (to, method, _) =>
         {
-            (to.Value, method).Should().Be((0xBUL, "lease/keepalive"));
-            return new LeaseKeepAliveResponse { ID = 5, TTL = 77 }.ToByteArray();
+            (to.Value, method).Should().Be((0xBUL, "lease/keepalives"));
+            return new Protocol.Peers.LeaseTtls { Ttls = { 77 } }.ToByteArray();
         };
         using var keepAlive = KeepAlive();
         (await RenewAsync(keepAlive, 5)).Should().Be((5, 77));
@@ -110,7 +110,7 @@ public sealed class OtherServicesTests : IAsyncLifetime
         _host.Peers.Answer = (_, _, _) =>
         {
             _host.Member.Apply(StateMachine.CommandKind.Put, KvServiceTests.Put("k", "v"));
-            return new LeaseKeepAliveResponse { ID = 5, TTL = 77 }.ToByteArray();
+            return new Protocol.Peers.LeaseTtls { Ttls = { 77 } }.ToByteArray();
         };
         using var keepAlive = KeepAlive();
         (await RenewAsync(keepAlive, 5)).Should().Be((5, 77));

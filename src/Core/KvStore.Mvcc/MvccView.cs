@@ -114,7 +114,7 @@ public sealed class MvccView : MvccReader, IDisposable
     /// <summary>Starts etcd's hash of the key space.</summary>
     /// <param name="at">A revision in [Compacted, Current]; zero means the current revision.</param>
     /// <param name="isForMembers">
-    /// Leaves out the record of a restore's revision bump, which members of earlier releases lack.
+    /// Leaves out the record of a restore's revision bump, which stores of releases up to 0.2.1037 may lack.
     /// </param>
     public KvHash BeginHash(Revision at, bool isForMembers = false)
     {

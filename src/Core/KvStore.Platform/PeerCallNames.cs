@@ -15,9 +15,6 @@ public static class PeerCallNames
     /// <summary>The handler that lists the members. A storeless member has none.</summary>
     public const string Members = "members";
 
-    /// <summary>The handler that answers if the member serves. Used only with older releases.</summary>
-    public const string Serves = "serves";
-
     /// <summary>The handler that says who the member is, and whom it knows.</summary>
     public const string Report = "report";
 }

@@ -6,7 +6,6 @@ public static class LeaderPriority
     /// <summary>The member leads only if no other member can.</summary>
     public const int LastResort = 0;
 
-    /// <summary>The default, which members of older releases have, too.</summary>
     public const int Default = 1;
 
     public const int Max = 100;

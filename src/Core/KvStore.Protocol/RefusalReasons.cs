@@ -24,8 +24,8 @@ public static class RefusalReasons
     public static string? Of(string? trailer, string text) => trailer ?? ReadWithoutTrailer(text);
 
     /// <summary>
-    /// Derives the code from an error's text. Older members and proxies send no trailer. Current ones also omit it when
-    /// an error ends an open stream, or arises inside the Lock or Election service.
+    /// Derives the code from an error's text. etcd sends no trailer. KvStore also omits it when an error
+    /// ends an open stream, or arises inside the Lock or Election service.
     /// </summary>
     private static string? ReadWithoutTrailer(string text)
     {

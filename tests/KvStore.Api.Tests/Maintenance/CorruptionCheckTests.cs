@@ -3,19 +3,18 @@ using KvStore.Grpc;
 using KvStore.Grpc.Testing;
 using KvStore.Primitives;
 using KvStore.Protocol.Etcd;
+using StateHash = KvStore.Protocol.Commands.StateHash;
 using StatusCode = KvStore.Grpc.StatusCode;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>
-/// The CORRUPT alarm names only the member whose data differs (C15 in failures.md). The peers in these tests act as an
-/// earlier KvStore release, which compares only keys.
-/// </summary>
+/// <summary>The CORRUPT alarm names only the member whose data differs (C15 in failures.md).</summary>
 public sealed class CorruptionCheckTests : IAsyncLifetime
 {
     private static readonly MemberId _other = new(0xB);
     private static readonly MemberId _third = new(0xC);
     private readonly RecordingLogger _log = new();
+    private readonly List<MemberId> _suspended = [];
     private ApiHost _host = null!;
     private CorruptionCheck _check = null!;
     private HashKVResponse _own = null!;
@@ -111,17 +110,16 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Check_TheDecidingMemberWasAMomentBehind_AsksItAgain()
+    public async Task Start_TheDecidingMemberWasAMomentBehind_AsksItAgain()
     {
-        Answer(other: 5, third: _own.Hash);
-        var answer = _host.Peers.Answer;
         var asked = 0;
-        _host.Peers.Answer = (to, method, request) =>
-            to == _third && ++asked == 1
-                ? throw new GrpcException(StatusCode.OutOfRange, "a future revision")
-                : answer!(to, method, request);
-        await _check.CheckAsync(atCompaction: false, default);
-        Told.Should().Equal(_other);
+        Answer(member =>
+            member == _other ? 5
+            : ++asked == 1 ? null
+            : _own.Hash
+        );
+        (await _check.CheckSelfAsync(default)).Should().BeNull();
+        asked.Should().Be(2);
     }
 
     /// <summary>
@@ -141,10 +139,10 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
                 .. learners.Select(id => new StateMachine.Member { Id = id, IsLearner = true }),
             ],
         };
-        _host.Peers.Answer = (to, _, _) =>
-            new HashKVResponse(_own) { Hash = learners.Contains(to) ? _own.Hash : 5 }.ToByteArray();
+        Answer(member => learners.Contains(member) ? _own.Hash : 5);
         await _check.CheckAsync(atCompaction: false, default);
-        Told.Should().BeEquivalentTo([status.Self, .. learners]);
+        Told.Should().Equal(status.Self);
+        _suspended.Should().BeEquivalentTo(learners);
     }
 
     [Fact]
@@ -199,8 +197,7 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         Answer(other: null, third: _own.Hash + 1, compacted: _own.CompactRevision);
         await _check.CheckAsync(atCompaction: true, default);
         _check.HasNewCompaction().Should().BeTrue();
-        _host.Peers.Answer = (to, _, _) =>
-            new HashKVResponse(_own) { Hash = to == _third ? _own.Hash + 1 : _own.Hash }.ToByteArray();
+        Answer(other: _own.Hash, third: _own.Hash + 1, compacted: _own.CompactRevision);
         await _check.CheckAsync(atCompaction: true, default);
         Told.Should().Equal(MemberId.None, _third);
         _check.HasNewCompaction().Should().BeFalse();
@@ -302,16 +299,30 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         refused.Status.Message.Should().Be("etcdserver: mvcc: required revision is a future revision");
     }
 
-    private void Answer(uint? other, uint? third, long compacted = -1) =>
-        _host.Peers.Answer = (to, method, request) =>
+    private void Answer(uint? other, uint? third, long? compacted = null) =>
+        Answer(member => member == _other ? other : third, compacted);
+
+    /// <summary>Lets the peers answer as this member does, but with these hashes of their keys.</summary>
+    /// <param name="hashOf">Null for a member that is away.</param>
+    /// <param name="compacted">The third member's compacted revision, if it has another.</param>
+    private void Answer(Func<MemberId, uint?> hashOf, long? compacted = null) =>
+        _host.Peers.AnswerRequest = async (to, method, request) =>
         {
-            (method, HashKVRequest.Parser.ParseFrom(request.Span).Revision).Should().Be(("hashkv", _own.HashRevision));
-            var hash = (to == _other ? other : third) ?? throw new GrpcException(StatusCode.Unavailable, "away");
-            return new HashKVResponse
+            var hash = hashOf(to) ?? throw new GrpcException(StatusCode.Unavailable, "away");
+            if (method == NonVoterGuard.DiffersMethod)
             {
-                Hash = hash,
-                CompactRevision = to == _third ? compacted : -1,
-                HashRevision = _own.HashRevision,
-            }.ToByteArray();
+                _suspended.Add(to);
+                return default;
+            }
+
+            var own = await _host.Services.PeerCalls.AnswerAsync(method, request);
+            var compaction = (to == _third ? compacted : null) ?? _own.CompactRevision;
+            return method switch
+            {
+                "hashkv" => new HashKVResponse(_own) { Hash = hash, CompactRevision = compaction }.ToByteArray(),
+                "state-hash" when compaction != _own.CompactRevision => Array.Empty<byte>(),
+                "state-hash" => new StateHash(StateHash.Parser.ParseFrom(own.Span)) { Keys = hash }.ToByteArray(),
+                _ => own,
+            };
         };
 }

@@ -199,7 +199,7 @@ public sealed class HandshakesTests
 
         known.TryFenceAsRemoved(members[0].Status).Should().Be(isStored);
 
-        (known.Record.ToStore().Fence is { IsRemoved: true }).Should().Be(isStored);
+        (known.Record.ToStore().Fence is { Kind: FenceKind.Removed }).Should().Be(isStored);
         known.Fence.Should().BeNull("the running node is not halted");
     }
 

@@ -105,14 +105,21 @@ public sealed class StartRulesTests
         Decide(answers, facts).Should().Contain(expected);
 
     [Theory]
-    [InlineData("leader older", "published late", "member m3 runs a release before 0.2.2174")]
-    [InlineData("older empty", "allow", "member m2 runs a release before 0.2.2174")]
-    [InlineData("older silent", "Existing added", "[exit] member m2 runs a release before 0.2.2174")]
-    [InlineData("older empty", "New published", "[exit] member m2 runs a release before 0.2.2174")]
-    public void BesideAReleaseThatIsTooOld_NothingStartsOrIsReplaced_AndNoFenceIsRaised(string answers, string facts, string expected)
+    [InlineData("leader older", "late", "member m3 runs a release before 0.2.2174", false)]
+    [InlineData("older empty", "allow", "member m2 runs a release before 0.2.2174", false)]
+    [InlineData("older silent", "Existing added", "[exit] member m2 runs a release before 0.2.2174", false)]
+    [InlineData("older empty", "New", "[exit] member m2 runs a release before 0.2.2174", false)]
+    [InlineData("older empty", "New published", "[fence] member m2 runs a release before 0.2.2174", true)]
+    [InlineData("older older", "published late", "member m2 runs a release before 0.2.2174", true)]
+    public void BesideAReleaseThatIsTooOld_NothingStarts_AndOnlyLostDataIsFenced(
+        string answers,
+        string facts,
+        string expected,
+        bool isFenced
+    )
     {
         Decide(answers, facts).Should().StartWith(expected);
-        StartRules.Decide(FactsOf(answers, facts), stored: null).Fence.Should().BeNull();
+        (StartRules.Decide(FactsOf(answers, facts), stored: null).Fence is not null).Should().Be(isFenced);
     }
 
     [Theory]

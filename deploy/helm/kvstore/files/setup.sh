@@ -25,7 +25,6 @@ check_settings() {
     echo "the settings were not checked, because this upgrade has yet to make the certificates"
     return
   done
-  case $(kvstore --help 2>&1) in *'kvstore check'*) ;; *) echo "this release cannot check its settings"; return ;; esac
   report=$(kvstore check 2>&1) || die "a member would not start: $report"
   # The last line is about this pod's empty volume.
   report=${report%ok: *}

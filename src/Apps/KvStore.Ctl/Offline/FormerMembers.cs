@@ -1,11 +1,9 @@
 using System.Security.Cryptography;
-using Google.Protobuf;
 using KvStore.Client;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Platform;
 using KvStore.Primitives;
-using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Starts;
 using Member = KvStore.StateMachine.Member;
 
@@ -13,8 +11,8 @@ namespace KvStore.Ctl;
 
 /// <summary>
 /// Asks the other members of a stopped member's cluster whether they still serve, which means that a majority confirms
-/// a read. Each is asked at all its URLs at once: between sites, often only the peer URLs are open, and older releases
-/// answer only at their client URLs.
+/// a read. Each is asked at all its URLs at once: between sites, often only the peer URLs are open, and a storeless
+/// member answers only at its client URLs.
 /// </summary>
 internal sealed class FormerMembers(Invocation call, ClusterId cluster, MemberSettings? settings)
 {
@@ -27,8 +25,7 @@ internal sealed class FormerMembers(Invocation call, ClusterId cluster, MemberSe
     private async Task<FormerMember> AskAsync(Member member)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(call.Stopping);
-        // Unless TLS fails, the first reason is shown. A peer URL comes last, because an older release rejects the
-        // question there.
+        // Unless TLS fails, the first reason is shown. That of a client URL says more.
         var asClient = member.ClientUrls.Select(url => TryAsync(() => AskAsClientAsync(member, url, limit.Token)));
         var asPeer = member.PeerUrls.Select(url => TryAsync(() => AskPeerAsync(member, url, limit.Token)));
         var reports = member.PeerUrls.Select(url => TryReportAsync(member, url)).ToList();
@@ -66,46 +63,24 @@ internal sealed class FormerMembers(Invocation call, ClusterId cluster, MemberSe
         }
     }
 
-    /// <summary>The report is empty if the release is too old for the call.</summary>
     private async Task<MemberReport> ReportAsync(string url, ReportRequest request, CancellationToken cancellationToken)
-    {
-        try
-        {
-            var body = await CallPeerAsync(url, PeerCallNames.Report, request.ToByteArray(), cancellationToken);
-            return MemberReport.Parser.ParseFrom(body.Span);
-        }
-        catch (GrpcException older) when (older.Code == StatusCode.Unimplemented)
-        {
-            return new MemberReport();
-        }
-    }
-
-    private async Task<ReadOnlyMemory<byte>> CallPeerAsync(
-        string url,
-        string method,
-        ReadOnlyMemory<byte> request,
-        CancellationToken cancellationToken
-    )
     {
         using var channel = new GrpcChannel(
             [EndpointName.OfMember(url)],
             new GrpcChannelOptions { Tls = settings?.PeerTls ?? GivenTls() }
         );
-        var headers = new Metadata { { PeerCallNames.MethodHeader, method } };
+        var headers = new Metadata { { PeerCallNames.MethodHeader, PeerCallNames.Report } };
         var options = new CallOptions { Headers = headers, Timeout = _timeout };
-        return await channel.UnaryAsync(PeerCallNames.Path, request, options, cancellationToken);
+        return await channel.UnaryAsync(PeerCallNames.Path, request, MemberReport.Parser, options, cancellationToken);
     }
 
     /// <summary>Returns null if the member serves, else the reason.</summary>
     private async Task<Reason?> AskPeerAsync(Member member, string url, CancellationToken cancellationToken)
     {
         var report = await ReportAsync(url, new ReportRequest { IfServing = true }, cancellationToken);
-        if (report.Serves)
-            return Mismatch(member, report.Cluster, report.Member);
-        // An older release has a separate call for this question.
-        var body = await CallPeerAsync(url, PeerCallNames.Serves, request: default, cancellationToken);
-        var header = ResponseHeader.Parser.ParseFrom(body.Span);
-        return Mismatch(member, header.ClusterId, header.MemberId);
+        return report.Serves
+            ? Mismatch(member, report.Cluster, report.Member)
+            : new Reason("it does not say that it serves");
     }
 
     private Reason? Mismatch(Member member, ulong clusterId, ulong memberId) =>
@@ -179,5 +154,5 @@ internal sealed class FormerMembers(Invocation call, ClusterId cluster, MemberSe
 /// <summary>Another member of the cluster.</summary>
 /// <param name="Member">Its record in the stopped member's list.</param>
 /// <param name="WhyNotServing">Null if it serves.</param>
-/// <param name="Report">Null if its peer URLs cannot be reached, or it runs an older release.</param>
+/// <param name="Report">Null if its peer URLs cannot be reached.</param>
 internal sealed record FormerMember(Member Member, FormerMembers.Reason? WhyNotServing, MemberReport? Report);

@@ -8,8 +8,7 @@ using KvStore.Protocol.Archives;
 namespace KvStore.Server;
 
 /// <summary>
-/// The peer call by which a member gets changes that the archive needs and its own queue lacks. A member of an earlier
-/// release refuses the call, which counts as no answer.
+/// The peer call by which a member gets changes that the archive needs and its own queue lacks.
 /// </summary>
 internal static class ArchiveQuestions
 {

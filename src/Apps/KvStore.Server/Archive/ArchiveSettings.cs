@@ -97,7 +97,7 @@ internal sealed record ArchiveSettings(ArchiveUrl Url, string? KeyFile, ArchiveK
         return options with
         {
             CheckInterval = checkInterval,
-            // A follower of an earlier release needs two checks to begin its upload, within half of this time.
+            // A follower that must upload a change itself needs two checks to begin, within half of this time.
             GapTimeout = options.GapTimeout > 6 * checkInterval ? options.GapTimeout : 6 * checkInterval,
         };
     }

@@ -61,7 +61,10 @@ internal sealed class RepairJob(
     public async Task<StoreFetch?> FetchFromAsync(IReadOnlyCollection<MemberId> majority, CancellationToken stopping)
     {
         driver.BeginRoundAmong(majority);
-        return await RunAsync(stopping) is RepairStep.Install install ? install.Fetch : null;
+        var end = await RunAsync(stopping);
+        if (end is RepairStep.GiveUp failed)
+            parts.Logger.Warn("no member of the majority has sent its store", ("error", failed.Problem));
+        return (end as RepairStep.Install)?.Fetch;
     }
 
     /// <summary>Returns the first step that the caller must carry out: Keep, Install or GiveUp.</summary>

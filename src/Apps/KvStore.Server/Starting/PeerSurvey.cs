@@ -7,6 +7,7 @@ using KvStore.Node;
 using KvStore.PeerTransport;
 using KvStore.Platform;
 using KvStore.Protocol.Etcd;
+using KvStore.Protocol.Snapshots;
 using KvStore.Protocol.Starts;
 using Kind = KvStore.Protocol.Starts.MemberReport.Types.Kind;
 
@@ -158,8 +159,24 @@ internal sealed class PeerSurvey(ServerOptions options)
         {
             // A storeless member lacks this call, too, and so counts as silent.
             var list = await CallAsync(PeerCallNames.Members, body: []);
-            var header = MemberListResponse.Parser.ParseFrom(list.Span).Header;
-            return new MemberReport { Kind = Kind.OlderRelease, Cluster = header.ClusterId, Member = header.MemberId };
+            return OfOlderRelease(MemberListResponse.Parser.ParseFrom(list.Span));
         }
     }
+
+    /// <summary>The client URLs in the list show which members have run.</summary>
+    private static MemberReport OfOlderRelease(MemberListResponse list) =>
+        new()
+        {
+            Kind = Kind.OlderRelease,
+            Cluster = list.Header.ClusterId,
+            Member = list.Header.MemberId,
+            Members =
+            {
+                list.Members.Select(static member => new MemberRecord
+                {
+                    Id = member.ID,
+                    ClientUrls = { member.ClientURLs },
+                }),
+            },
+        };
 }

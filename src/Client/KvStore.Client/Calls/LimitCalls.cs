@@ -1,4 +1,3 @@
-using KvStore.Grpc;
 using KvStore.Protocol.PrefixLimits;
 
 namespace KvStore.Client;
@@ -14,30 +13,9 @@ public sealed class LimitCalls
 
     internal LimitCalls(CallSender sender) => _sender = sender;
 
-    /// <summary>
-    /// Creates the limit of a prefix, or changes the values that the request sets. 0 means unlimited. If the member's
-    /// release cannot limit bytes per second, a request for that fails with FailedPrecondition, but may have set its
-    /// other values.
-    /// </summary>
-    public async Task<LimitSetResponse> SetAsync(LimitSetRequest request, CancellationToken cancellationToken = default)
-    {
-        try
-        {
-            var answer = await _sender
-                .WriteAsync(Service + "LimitSet", request, LimitSetResponse.Parser, cancellationToken)
-                .ConfigureAwait(false);
-            return request.BytesPerSecond > 0 && answer.Use.Limit.BytesPerSecond == 0
-                ? throw ByteRateIgnored("it has set only the other figures")
-                : answer;
-        }
-        catch (GrpcException refused)
-            when (request.BytesPerSecond > 0
-                && refused.Status.Message.Contains("would all be unlimited", StringComparison.Ordinal)
-            )
-        {
-            throw ByteRateIgnored("it has changed nothing");
-        }
-    }
+    /// <summary>Creates the limit of a prefix, or changes the values that the request sets. 0 means unlimited.</summary>
+    public Task<LimitSetResponse> SetAsync(LimitSetRequest request, CancellationToken cancellationToken = default) =>
+        _sender.WriteAsync(Service + "LimitSet", request, LimitSetResponse.Parser, cancellationToken);
 
     /// <summary>Removes the limit of exactly this prefix. Fails with NotFound if the prefix has no limit.</summary>
     public Task<LimitRemoveResponse> RemoveAsync(
@@ -48,10 +26,4 @@ public sealed class LimitCalls
     /// <summary>Lists all limits, with the keys and bytes that each prefix holds.</summary>
     public Task<LimitListResponse> ListAsync(CancellationToken cancellationToken = default) =>
         _sender.ReadAsync(Service + "LimitList", new LimitListRequest(), LimitListResponse.Parser, cancellationToken);
-
-    private static GrpcException ByteRateIgnored(string effect) =>
-        new(
-            StatusCode.FailedPrecondition,
-            $"kvstore: the member runs a release without limits of bytes per second, so {effect}; upgrade all members first"
-        );
 }

@@ -72,8 +72,8 @@ internal sealed class GapInquiry(ArchivePlatform platform, ArchiveOptions option
     }
 
     /// <summary>
-    /// Call this after the archive store has failed. A member that must upload the next change itself, such as one of
-    /// an earlier release, could not do so either, and needs time again.
+    /// Call this after the archive store has failed. A member that must upload the next change itself could not
+    /// do so either, and needs time again.
     /// </summary>
     public void OnStoreFailed()
     {

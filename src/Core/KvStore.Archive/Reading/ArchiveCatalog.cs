@@ -75,8 +75,8 @@ internal sealed class ArchiveCatalog
                 (left.First, -left.Last, !left.IsMerged).CompareTo((right.First, -right.Last, !right.IsMerged))
         );
         var others = changes.FindAll(listed => !catalog.WithdrawnMerges.ContainsKey(listed.Name));
-        // Ignore a merged object that is marked for deletion, unless some of its segments exist nowhere else. An
-        // earlier release, or a member that saw the marker too late, may have deleted them.
+        // Ignore a merged object that is marked for deletion, unless some of its segments exist nowhere else. A
+        // release up to 0.2.1037, or a member that saw the marker too late, may have deleted them.
         var usable = changes.FindAll(listed =>
             !catalog.WithdrawnMerges.ContainsKey(listed.Name) || !HasAll(others, listed)
         );
@@ -157,7 +157,7 @@ internal sealed class ArchiveCatalog
 
     /// <summary>
     /// True if the parts of this base (full backup) were deleted as an unfinished upload. Normally a deletion marker
-    /// shows that, but an earlier release or a full store may leave no marker. The base then counts as abandoned if it
+    /// shows that, but a release up to 0.2.1037 or a full store may leave none. The base then counts as abandoned if it
     /// has no parts and an earlier base of the same span (gapless range) can restore the same states.
     /// </summary>
     private bool IsAbandoned(int slot)

@@ -38,8 +38,8 @@ internal sealed class Branches(ArchivePlatform platform, ChangeFeed feed, ulong 
     }
 
     /// <summary>
-    /// Spreads the ID of the new archive folder. A follower that missed the ID while it ran an older release asks for
-    /// it. The leader answers by proposing the ID again, which changes nothing for other members.
+    /// Spreads the ID of the new archive folder. A follower whose store lacks the ID asks for it. The leader answers
+    /// by proposing the ID again, which changes nothing for other members.
     /// </summary>
     public void Share(NodeStatus status, bool differs)
     {

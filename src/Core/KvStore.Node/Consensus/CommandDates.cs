@@ -6,7 +6,7 @@ namespace KvStore.Node;
 /// <summary>
 /// Adds a timestamp for the archive (the continuous backup) to the commands that a leader logs. The time of applying
 /// would be wrong, because a member that was down may apply an entry much later. The timestamp never affects how a
-/// command is applied, and earlier releases ignore it.
+/// command is applied.
 /// </summary>
 /// <param name="archive">Null if there is no archive; commands then get no timestamp.</param>
 internal sealed class CommandDates(IChangeObserver? archive)

@@ -22,12 +22,8 @@ public static class StartRules
 {
     public static StartDecision Decide(StartFacts facts, Fence? stored)
     {
-        // Such a peer may have data, but does not say whether this member has run.
         if (facts.Peers.FirstOrDefault(static peer => peer.Kind == Kind.OlderRelease) is { } older)
-        {
-            var reason = PeerReleases.TooOld($"member {older.Name}");
-            return facts.State == InitialState.Auto ? new Wait(reason) : new Refuse(reason);
-        }
+            return BesideOlderRelease(older, facts, stored);
 
         var wish = facts.State switch
         {
@@ -48,6 +44,22 @@ public static class StartRules
         return facts.State == InitialState.Existing && hasName
             ? new Refuse(FenceReasons.DataIsGoneOrNeverRan(plan.Self, facts.DataDirectory))
             : wish;
+    }
+
+    /// <summary>
+    /// The release alone raises no fence. But lost data does, whatever the peers run: they may be down for their
+    /// upgrade at the next start.
+    /// </summary>
+    private static StartDecision BesideOlderRelease(AskedPeer older, StartFacts facts, Fence? stored)
+    {
+        var reason = PeerReleases.TooOld($"member {older.Name}");
+        StartDecision refusal = facts.State == InitialState.Auto ? new Wait(reason) : new Refuse(reason);
+        return facts.Founding is { } own && facts.Peers.Any(peer => peer.KnowsThatItRan(own.Self))
+            ? refusal with
+            {
+                Fence = FenceRules.OfEmpty(facts, own, stored),
+            }
+            : refusal;
     }
 
     /// <summary>

@@ -177,8 +177,8 @@ internal sealed class AuthService(IKvNode node, NodeCalls calls, PasswordHasher 
     {
         passwords.Check(password).ThrowIfRefused();
         (await calls.Identity.CheckRootAsync(GrpcCall.Of(context)).ConfigureAwait(false)).ThrowIfRefused();
-        // An empty password becomes a random one that nobody knows. So it never allows a login, not even on an older
-        // member or on an etcd that imports the users.
+        // An empty password becomes a random one that nobody knows. So it never allows a login, not even on an
+        // etcd that imports the users.
         var hashed = password.Length > 0 ? password : RandomNumberGenerator.GetHexString(UnknownPasswordLength);
         var (error, hash) = await passwords.HashAsync(hashed, GrpcCall.Of(context)).ConfigureAwait(false);
         error.ThrowIfRefused();

@@ -134,9 +134,7 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberCompari
             return await comparison.CompareStateAsync(mark: 0, countsCopies: true, stopping).ConfigureAwait(false);
         // Confirms that this member still leads. An old leader would compare outdated data.
         return (await calls.AskAsync(call: null, NodeRequest.ReadIndex).ConfigureAwait(false)).Error is null
-            ? await comparison
-                .CompareKeysAsync(atCompaction ? Compacted() : Revision.Zero, stopping)
-                .ConfigureAwait(false)
+            ? await comparison.CompareKeysAsync(Compacted(), stopping).ConfigureAwait(false)
             : null;
     }
 
