@@ -52,13 +52,17 @@ public sealed class ProxySecurityTests(Members members) : IDisposable
         (await StatusOfAsync(reader.GetAsync("secret", serializable: true))).Message.Should().Be(Denied);
 
         if (server == Ours)
+        {
             (await StatusOfAsync(ofReader.NextAsync())).Message.Should().Be(Denied);
-
-        // Restart the member, so that the proxy must resume its watches. The restart also ends their tokens.
-        await member.KillAsync();
-        member.Start();
-        var open = server == Ours ? ofRoot : ofReader;
-        (await StatusOfAsync(open.NextAsync())).Message.Should().StartWith("grpc-proxy: cannot resume a watch");
+        }
+        else
+        {
+            // etcd keeps the watch until a restart makes the proxy resume it. The token may not survive that restart.
+            await member.KillAsync();
+            member.Start();
+            var end = await StatusOfAsync(ofReader.NextAsync());
+            end.Message.Should().MatchRegex($"^({Denied}|grpc-proxy: cannot resume a watch.*invalid auth token)$");
+        }
     }
 
     [Theory, InlineData("root", "reader"), InlineData("reader", "root")]

@@ -248,7 +248,12 @@ public sealed class ArchiveRestoreTests(ArchivingMember member) : IClassFixture<
     )]
     [InlineData(128, "--to-snapshot and --data-dir cannot be set at the same time*", "--to-snapshot", "file")]
     [InlineData(1, "* has no history \"abc\"; it has *", "--history", "abc")]
-    [InlineData(128, "invalid --archive-key-file \"/dev/zero\": it is too large*", "--archive-key-file", "/dev/zero")]
+    [InlineData(
+        128,
+        "invalid --archive-key-file \"/dev/zero\": it is larger than *",
+        "--archive-key-file",
+        "/dev/zero"
+    )]
     [InlineData(128, "an increased revision is always marked as compacted*", "--mark-compacted=false")]
     [InlineData(1, "the revision cannot be raised that far*", "--bump-revision", "9223372036854775807")]
     public async Task ImpossibleRequest_IsRefused_AndLeavesNothing(int code, string message, params string[] flags)

@@ -304,7 +304,11 @@ public sealed class DoctorAgreementTests : IDisposable
             .ToList();
         foreach (var next in (int[])[0, 1, 2, 0, 1, 2, 0])
             (await new CtlRun().RunAtAsync(all, "move-leader", $"{ids[next]:x}")).Should().Be(0);
-        await UntilAsync(["LeaderChangesOften"], all, $"{Open},LogSyncSlow,StoreWriteSlow,PeersSlow,DiskLow");
+        await UntilAsync(
+            ["LeaderChangesOften"],
+            all,
+            $"{Open},{Defaults},LogSyncSlow,StoreWriteSlow,PeersSlow,DiskLow"
+        );
 
         foreach (var member in members[1..])
         {
@@ -322,7 +326,7 @@ public sealed class DoctorAgreementTests : IDisposable
 
         await Task.WhenAll(Cluster.Members.Select(static member => member.KillAsync()));
         await StartAsync([.. members.Select(static member => member.With())]);
-        await UntilAsync(["MemberRestarts"], all, $"{Open},LogSyncSlow,StoreWriteSlow,PeersSlow,DiskLow");
+        await UntilAsync(["MemberRestarts"], all, $"{Open},{Defaults},LogSyncSlow,StoreWriteSlow,PeersSlow,DiskLow");
     }
 
     /// <summary>
@@ -342,7 +346,7 @@ public sealed class DoctorAgreementTests : IDisposable
             .Behind("-rm", "sh", "-c", Mounted, disk, Checkout.Server);
         member.Start();
         await member.UntilReadyAsync();
-        const string Ignored = $"{Open},LogSyncSlow,StoreWriteSlow";
+        const string Ignored = $"{Open},{Defaults},LogSyncSlow,StoreWriteSlow";
         await UntilAsync([], member.Endpoint, Ignored);
 
         using var client = ClientOf(member);

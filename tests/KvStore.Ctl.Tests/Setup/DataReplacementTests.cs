@@ -85,7 +85,7 @@ public sealed class DataReplacementTests : IDisposable
     }
 
     [Theory]
-    [InlineData("echo damage > snap/db-1/CURRENT")]
+    [InlineData("echo damage > snap/db-0/CURRENT")]
     [InlineData("rm -r snap")]
     [InlineData("for file in wal/*.wal; do yes damage | head -c 9000 > $file; done")]
     public async Task Replace_OfDamagedData_NeedsARaisedRevision(string damage)

@@ -31,6 +31,7 @@ public sealed partial class OneRestoreTests : IDisposable
         await RestoreWithKillsAsync();
         await ExpectOnAllAsync("saved", above: seen);
 
+        await UntilArchivedAsync("saved");
         var wanted = await PutAsync("archived");
         seen = await PutAsync("mistake");
         await UntilArchivedAsync("mistake");
@@ -179,7 +180,7 @@ public sealed partial class OneRestoreTests : IDisposable
         var started = await ChildProcess.RunAsync(Checkout.Server, [], environment: settings);
 
         started.ExitCode.Should().NotBe(0);
-        Directory.Exists(_machine.PathOf("data-a/member/snap/db-1")).Should().BeFalse();
+        Directory.Exists(_machine.PathOf("data-a/member/snap/db-0")).Should().BeFalse();
     }
 
     [Fact]

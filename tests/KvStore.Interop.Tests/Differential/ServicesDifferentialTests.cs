@@ -26,7 +26,12 @@ public sealed class ServicesDifferentialTests(ITestOutputHelper output)
         var seed = Asked.Seed;
         using var folder = new TestFolder();
         using var etcd = ServerProcess.OneMember(Checkout.Etcd, folder.Combine("etcd"), "--bcrypt-cost=4");
-        using var other = ServerProcess.OneMember(Asked.Program, folder.Combine("other"), "--bcrypt-cost=4");
+        using var other = ServerProcess.OneMember(
+            Asked.Program,
+            folder.Combine("other"),
+            "--bcrypt-cost=4",
+            "--cors=*"
+        );
         etcd.Start();
         other.Start();
         await etcd.UntilReadyAsync();

@@ -219,7 +219,10 @@ internal sealed partial class WipeRounds : IAsyncDisposable
         await _cluster.UntilAsync($"the members have settled after: {story}", async () =>
         {
             Serves = await AreThreeVotersAsync();
-            return Serves || (expected != Expected.Serves && await DoEmptyMembersWaitAsync());
+            if (Serves || expected == Expected.Serves)
+                return Serves;
+            // A member shows its last reason to wait until its next survey ends, which may let it start.
+            return await DoEmptyMembersWaitAsync() && (expected == Expected.Waits || !await TakesPutAsync());
         });
         if (Serves)
             await AssertNoWriteIsLostAsync();
@@ -291,14 +294,25 @@ internal sealed partial class WipeRounds : IAsyncDisposable
     private async Task AssertNothingIsServedAsync()
     {
         int[] empty = [.. _all.Where(member => !_cluster.HasLog(member))];
-        await Awaiting(() => _channel.PutAsync("key", "value", TimeSpan.FromSeconds(1)))
-            .Should()
-            .ThrowAsync<GrpcException>();
+        (await TakesPutAsync()).Should().BeFalse();
         foreach (var member in empty)
         {
             _cluster.HasLog(member).Should().BeFalse();
             (await _cluster.ProbeAsync(member, "/livez")).Status.Should().Be(HttpStatusCode.OK);
             await _cluster[member].UntilLoggedAsync("no majority");
+        }
+    }
+
+    private async Task<bool> TakesPutAsync()
+    {
+        try
+        {
+            await _channel.PutAsync("key", "value", TimeSpan.FromSeconds(1));
+            return true;
+        }
+        catch (GrpcException)
+        {
+            return false;
         }
     }
 

@@ -18,7 +18,7 @@ public sealed class RootPasswordTests
 
         var refused = await ChildProcess.RunAsync(Checkout.Server, check, environment: environment);
         refused.ExitCode.Should().NotBe(0);
-        refused.Errors.Should().Contain($"{variable} creates no user").And.NotContain("secret");
+        refused.Output.Should().Contain($"{variable} creates no user").And.NotContain("secret");
 
         using var member = ServerProcess.OneMember(Checkout.Server, data);
         member.Start();

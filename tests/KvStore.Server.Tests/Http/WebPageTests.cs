@@ -178,13 +178,13 @@ public sealed class WebPageTests
         ServerProcess member,
         string origin,
         string? host = null,
-        string? userAgent = null
+        string userAgent = "a-library"
     )
     {
         using var socket = new ClientWebSocket();
         socket.Options.CollectHttpResponseDetails = true;
         socket.Options.SetRequestHeader("Origin", origin);
-        socket.Options.SetRequestHeader("Host", host);
+        socket.Options.SetRequestHeader("Host", host ?? member.Endpoint);
         socket.Options.SetRequestHeader("User-Agent", userAgent);
         await socket
             .ConnectAsync(new Uri($"ws://{member.Endpoint}/v3/watch"), CancellationToken.None)

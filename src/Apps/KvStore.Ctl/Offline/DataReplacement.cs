@@ -244,7 +244,7 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
             && !HasFiles(TakeoverFiles.InUse(_files, live).WalDirectory)
         )
             throw Outcome.Refusal(
-                $"the member has no log in {live.WalDirectory}; give its --wal-dir. If the log is lost, {MoveAwayAdvice}"
+                $"the member has no log in {live.WalDirectory}; give its --wal-dir. If the log is lost, {MoveAwayAdvice}; {Remedies.SaveStoreAlone}"
             );
     }
 

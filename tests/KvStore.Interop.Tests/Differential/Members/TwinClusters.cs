@@ -15,6 +15,7 @@ internal sealed class TwinClusters(string[] programs) : IDisposable
     /// <summary>The election timeout is long, so that a busy machine causes few elections.</summary>
     private static readonly string[] _flags =
     [
+        "--cors=*",
         "--heartbeat-interval",
         "200",
         "--election-timeout",
