@@ -90,6 +90,20 @@ public sealed class RepairRulesTests
     }
 
     [Fact]
+    public void FailureOfTheStore_WithAnUnreadableIdentity_StartsAgainOnce_AndThenExits()
+    {
+        var failure = new StorageException("failed") { IsStoreDamage = true };
+        var failures = new FailedStarts();
+        var scene = new DamageScene(members: 3);
+        var disk = scene.Patient.Disk;
+        new IdentityFile(disk, scene.Options).Write(new Introduction { Others = { new Acquaintance() } });
+        disk.BadSector = (scene.Options.MemberDirectory + "/identity", 0);
+
+        failures.Add(failure, TimeSpan.Zero, disk, scene.Options).Should().Be(AfterFailure.StartAgain);
+        failures.Add(failure, TimeSpan.Zero, disk, scene.Options).Should().Be(AfterFailure.Exit);
+    }
+
+    [Fact]
     public void Donor_ThatIsFencedDamagedOrSuspected_Refuses()
     {
         RepairRules.RefusalToGive(_sound).Should().BeNull();

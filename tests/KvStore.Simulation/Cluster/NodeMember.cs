@@ -240,7 +240,17 @@ internal sealed class NodeMember : IReplies<Reply>
     private bool TryContinueAfter(StorageException failure)
     {
         var served = Node is null ? TimeSpan.Zero : _run.World.Now - _startedAt;
-        var decision = _failures.Add(failure, served, Disk, _run.Options);
+        AfterFailure decision;
+        try
+        {
+            decision = _failures.Add(failure, served, Disk, _run.Options);
+        }
+        catch (SimulatedCrashException)
+        {
+            // The decision reads the disk, so a planned crash may hit it.
+            return false;
+        }
+
         if (decision == AfterFailure.Exit)
             return false;
         _run.World.Sometimes($"the store failed {(Node is null ? "a start" : "a lane")}: {decision}");

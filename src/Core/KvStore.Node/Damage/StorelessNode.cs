@@ -87,8 +87,19 @@ public sealed class StorelessNode : IRepairTarget, ILaneHandler<Action>, IDispos
 
     /// <summary>
     /// False if no peer can help: the member has never met one, or its directory is fenced, and must stay as it is.
+    /// An identity that cannot be read may hide a fence.
     /// </summary>
-    public static bool MayHaveDonor(IFileSystem files, NodeOptions options) => TryReadIdentity(files, options, out _);
+    public static bool MayHaveDonor(IFileSystem files, NodeOptions options)
+    {
+        try
+        {
+            return TryReadIdentity(files, options, out _);
+        }
+        catch (StorageException)
+        {
+            return false;
+        }
+    }
 
     /// <summary>Locks the log, and starts the lane. Call this only if <see cref="MayHaveDonor"/> is true.</summary>
     /// <param name="platform">Its <see cref="NodePlatform.Damage"/> must be new.</param>
