@@ -47,10 +47,11 @@ public sealed class StartingMemberTests
     }
 
     /// <summary>
-    /// Without a quorum a new member serves no clients. Its health endpoint shows why, and a signal stops it.
+    /// Without a quorum a new member accepts connections, but answers none before it has a leader. Its health endpoint
+    /// shows why, and a signal stops it.
     /// </summary>
     [Fact]
-    public async Task MemberWithoutALeader_RefusesConnectionsShowsItsHealthAndStops()
+    public async Task MemberWithoutALeader_HoldsConnectionsShowsItsHealthAndStops()
     {
         var metrics = string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{FreePorts.Take(1)[0]}");
         using var cluster = await ProcessCluster.MakeAsync(
@@ -62,10 +63,15 @@ public sealed class StartingMemberTests
         using var http = new HttpClient();
         await UntilAnsweredAsync(http, new Uri(metrics + "/health"), HttpStatusCode.ServiceUnavailable);
         (await http.GetStringAsync(new Uri(metrics + "/metrics"))).Should().Contain("etcd");
-        (await ConnectAsync(alone)).Should().Be(SocketError.ConnectionRefused);
+        await Until.TrueAsync(async () => await ConnectAsync(alone) == SocketError.Success);
+        var held = http.GetStringAsync(new Uri($"http://{alone.Endpoint}/version"));
+        var read = await cluster.Ctl(alone).RunAsync("get", "key", "--consistency=s", "--command-timeout=1s");
+        read.ExitCode.Should().NotBe(0);
+        held.IsCompleted.Should().BeFalse();
         alone.Process.Errors.Should().NotContain("ready to serve");
 
         second.Start();
+        (await held).Should().Contain("etcdserver");
         await alone.UntilReadyAsync(Timeouts.Usual);
         (await ConnectAsync(alone)).Should().Be(SocketError.Success);
         await UntilAnsweredAsync(http, new Uri(metrics + "/health"), HttpStatusCode.OK);

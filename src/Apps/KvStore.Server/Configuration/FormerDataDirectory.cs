@@ -22,7 +22,7 @@ internal static partial class FormerDataDirectory
         var lost = string.Concat(dataDirectory.Select(static letter => char.IsAscii(letter) ? letter : '\ufffd'));
         foreach (var former in new[] { named, lost })
         {
-            if (Path.GetFullPath(former) != Path.GetFullPath(dataDirectory) && HasData(former))
+            if (HasData(former) && Path.GetFullPath(former) != Path.GetFullPath(dataDirectory))
             {
                 throw new ConfigurationException(
                     $"this member's data is in {former}, because version 0.1.1 read this file differently; move it to {dataDirectory}, or set data-dir to {former}"

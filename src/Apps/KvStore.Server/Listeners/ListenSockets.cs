@@ -7,8 +7,8 @@ namespace KvStore.Server;
 
 /// <summary>
 /// The sockets of all listeners. They are bound before the member writes any file, so that a start that fails because
-/// of a port leaves no data behind. They start to listen only when Kestrel takes them. Until then, connections are
-/// refused, and clients try the next endpoint at once.
+/// of a port leaves no data behind. They start to listen when Kestrel takes them, or at <see cref="Listen"/>. Until
+/// then, connections are refused, and clients try the next endpoint at once.
 /// </summary>
 /// <param name="sharesPorts">--socket-reuse-port.</param>
 /// <param name="anyAddress">Decides which families 0.0.0.0 accepts.</param>
@@ -21,6 +21,9 @@ internal sealed class ListenSockets(bool sharesPorts, AnyAddress anyAddress) : I
     private readonly Dictionary<string, Queue<Socket>> _bound = new(StringComparer.Ordinal);
 
     private readonly List<IPEndPoint> _addresses = [];
+
+    /// <summary>The flag and the address of each bound socket that does not listen yet.</summary>
+    private readonly List<(string Flag, EndPoint Address)> _closed = [];
 
     /// <summary>What each URL with port 0 was bound to. Equal URLs get different ports.</summary>
     private readonly Dictionary<ServerUrl, ServerUrl> _chosen = new(ReferenceEqualityComparer.Instance);
@@ -47,12 +50,38 @@ internal sealed class ListenSockets(bool sharesPorts, AnyAddress anyAddress) : I
     public ServerUrl BoundTo(ServerUrl endpoint) => _chosen.GetValueOrDefault(endpoint, endpoint);
 
     /// <summary>
+    /// Lets the system accept connections on the sockets of these flags. Nothing reads or answers them until Kestrel
+    /// takes the sockets, as with an etcd that is not ready.
+    /// </summary>
+    public void Listen(params string[] flags)
+    {
+        foreach (var (flag, address) in _closed.FindAll(closed => flags.Contains(closed.Flag)))
+        {
+            try
+            {
+                var socket = Take(address);
+                _bound[address.ToString()!].Enqueue(socket);
+                socket.Listen();
+            }
+            catch (SocketException exception)
+            {
+                throw new StartException($"--{flag}: {exception.Message}", exception);
+            }
+        }
+    }
+
+    /// <summary>
     /// Hands a bound socket to Kestrel, which closes it. Binds the address now if that failed earlier.
     /// </summary>
     public Socket Take(EndPoint address)
     {
         var socket =
             _bound.TryGetValue(address.ToString()!, out var bound) && bound.TryDequeue(out var first) ? first : null;
+        var closed = _closed.FindIndex(other => other.Address.ToString() == address.ToString());
+        if (closed >= 0)
+            _closed.RemoveAt(closed);
+        else if (socket is not null)
+            return socket;
         // Let a 0.0.0.0 listener also accept IPv6, unless another listener has an IPv6 address with this port. That can
         // be decided only now, when all listeners are known.
         if (
@@ -146,6 +175,7 @@ internal sealed class ListenSockets(bool sharesPorts, AnyAddress anyAddress) : I
             }
 
             bound.Enqueue(socket);
+            _closed.Add((flag, address));
             return address;
         }
         catch (SocketException exception) when (exception.SocketErrorCode == SocketError.AddressAlreadyInUse)

@@ -32,7 +32,9 @@ internal static class Listeners
     public static async Task<WebApplication> StartAsync(ListenSockets bound, ListenerOptions options, ILogger logger)
     {
         var limits = options.Limits;
-        var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
+        // The default content root is the working directory, which may be deleted or unreadable.
+        var hosting = new WebApplicationOptions { ContentRootPath = AppContext.BaseDirectory };
+        var builder = WebApplication.CreateEmptyBuilder(hosting);
         if (logger is ProcessLog log)
             builder.Logging.AddProvider(log.CreateProvider());
         // If this logger is on at any level, the host creates an Activity and a log scope for every request.

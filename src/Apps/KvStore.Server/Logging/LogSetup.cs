@@ -49,9 +49,9 @@ internal static class LogSetup
         if (LogOutput.IsFile(output))
             sink.Sink(OpenFile(output, formatter, rotation));
         else if (output == LogOutput.StandardOutput)
-            sink.Console(formatter);
+            sink.Console(JournalFormatter.For(descriptor: 1, formatter));
         else
-            sink.Console(formatter, standardErrorFromLevel: LogEventLevel.Verbose);
+            sink.Console(JournalFormatter.For(descriptor: 2, formatter), standardErrorFromLevel: LogEventLevel.Verbose);
     }
 
     private static LogFile OpenFile(string path, ITextFormatter formatter, LogRotation? rotation)

@@ -7,7 +7,8 @@ namespace KvStore.Server;
 /// Opens the client ports when the member is up to date. Earlier, it could only give old answers or the error "no
 /// leader", which ends some watches. While the ports are closed, clients use another member. A member that has data
 /// and finds no leader opens them anyway, for disaster recovery. So does a non-voter that is too full to catch up, so
-/// that its status can be read. Like a running non-voter, it serves again as soon as its keys fit.
+/// that its status can be read. Like a running non-voter, it serves again as soon as its keys fit. A new or restored
+/// member that finds no leader accepts connections, but answers none: its store may lack the cluster's users.
 /// </summary>
 internal sealed class ClientStartup(
     ServerParts parts,
@@ -55,7 +56,7 @@ internal sealed class ClientStartup(
         );
         var ready = readiness.WaitAsync(stopping);
         var timeout = StrandedTimeouts * options.ElectionTimeout;
-        var outcome = await readiness.UntilReadyOrStrandedAsync(ready, MayBeStranded, timeout, TimeProvider.System);
+        var outcome = await readiness.UntilReadyOrStrandedAsync(ready, OnLeaderless, timeout, TimeProvider.System);
         await listeners.LetClientsInAsync();
         if (outcome == StartOutcome.NoLeader)
             parts.Logger.Warn("found no leader; opened the client ports for status, snapshots and serializable reads");
@@ -65,15 +66,19 @@ internal sealed class ClientStartup(
     }
 
     /// <summary>
-    /// True if the lack of a leader opens the client ports. Normally false for a restored member, which waits for the
-    /// other members to start. False for a member just converted from etcd, which waits while etcd serves the clients.
+    /// Returns true if the member serves without a leader. A new member does not, and normally no restored one: they
+    /// wait for the other members, which a script may start only once this one's port is open. A member just converted
+    /// from etcd keeps its ports closed, because etcd serves the clients meanwhile.
     /// </summary>
-    private bool MayBeStranded()
+    private bool OnLeaderless()
     {
         if (wasConverted)
             return false;
         var opened = member.Node.Opened;
-        return opened.HasHadLeader || (opened.RestoredAt != Revision.Zero && member.Gate.IsOutvoted);
+        if (opened.HasHadLeader || (opened.RestoredAt != Revision.Zero && member.Gate.IsOutvoted))
+            return true;
+        parts.Sockets.Listen(ClientListeners.ClientUrls, ClientListeners.HttpUrls);
+        return false;
     }
 
     private void ReportReady()

@@ -29,6 +29,11 @@ public static class PathFacts
                 return PathKind.Directory;
             return attributes.HasFlag(FileAttributes.ReparsePoint) ? KindOfTarget(path) : PathKind.File;
         }
+        catch (FileNotFoundException) when (!Path.IsPathRooted(path))
+        {
+            // The working directory was deleted, so .NET cannot make the path absolute. Such a directory is empty.
+            return PathKind.Missing;
+        }
         catch (Exception exception) when (StorageErrors.Of(exception, "stat", path) is { } failure)
         {
             throw failure;
