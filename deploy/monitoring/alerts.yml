@@ -224,6 +224,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: a certificate in {{ $labels.file }} {{ if lt $value 0.0 }}has expired{{ else }}expires in {{ humanizeDuration $value }}{{ end }}."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#certificateexpires'
+      - alert: ClientCertificateExpires
+        # A client may connect to several members.
+        expr: min by (job, client) (kvstore_client_certificate_expiration_timestamp_seconds) - time() < 30 * 86400 unless on (job) job:is_proxy
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of the client {{ $labels.client }} {{ if lt $value 0.0 }}has expired{{ else }}expires in {{ humanizeDuration $value }}{{ end }}."
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#clientcertificateexpires'
       - alert: AuditTrailBehind
         # Lines can be dropped between two scrapes that both find the trail in time.
         expr: (kvstore_audit_behind == 1 or increase(kvstore_audit_lines_dropped_total[15m]) > 0) unless on (job) job:is_proxy

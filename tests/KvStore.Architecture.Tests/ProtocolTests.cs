@@ -35,6 +35,8 @@ public sealed class ProtocolTests
             HealthReflection.Descriptor,
             MembershipReflection.Descriptor,
             LimitsReflection.Descriptor,
+            Protocol.Settings.ConfigurationReflection.Descriptor,
+            Protocol.Settings.SettingsReflection.Descriptor,
             Protocol.Tops.TopReflection.Descriptor,
             Protocol.Archives.ArchiveReflection.Descriptor,
             Protocol.Conditions.ConditionsReflection.Descriptor,

@@ -66,6 +66,7 @@ public sealed class RpcTests : IDisposable
             HealthReflection.Descriptor,
             MembershipReflection.Descriptor,
             LimitsReflection.Descriptor,
+            Protocol.Settings.ConfigurationReflection.Descriptor,
             Protocol.Tops.TopReflection.Descriptor,
         ];
 

@@ -26,6 +26,7 @@ public sealed partial class WallClockTests
         ["TlsHandshake.cs"] = "certificates contain dates",
         ["CertificateCheck.cs"] = "certificates contain dates",
         ["CertificateExpiry.cs"] = "certificates contain dates",
+        ["ExpiringClients.cs"] = "certificates contain dates",
         ["SecurityCheck.cs"] = "certificates contain dates",
         ["SelfSignedCertificates.cs"] = "certificates contain dates",
         ["TlsSetup.cs"] = "certificates contain dates",

@@ -6,6 +6,7 @@ import { fromTyped, isBinary, toTyped } from '../../src/Apps/KvStore.Ctl/Console
 import { diff } from '../../src/Apps/KvStore.Ctl/Console/Page/diff.js';
 import { indentJson } from '../../src/Apps/KvStore.Ctl/Console/Page/json.js';
 import { asHex, asText } from '../../src/Apps/KvStore.Ctl/Console/Page/notations.js';
+import { health } from '../../src/Apps/KvStore.Ctl/Console/Page/verdict.js';
 
 let state = 1;
 const below = limit => (state = state * 48271 % 0x7fffffff) % limit;
@@ -18,6 +19,12 @@ function keptBy(before, after) {
     assert.deepEqual([without('+'), without('-')], [before, after]);
     return edits.length - without(' ').length;
 }
+
+test('the verdict includes the archive', () => {
+    const cluster = { members: [{ status: {}, health: 'healthy' }], leader: '1', alarms: [] };
+    assert.deepEqual(health({ ...cluster, hasArchiveProblem: false }), ['good', 'Healthy']);
+    assert.deepEqual(health({ ...cluster, hasArchiveProblem: true }), ['warn', 'Archive problem']);
+});
 
 test('any bytes become visible text that leads back to them', () => {
     for (let round = 0; round < 20_000; round++) {

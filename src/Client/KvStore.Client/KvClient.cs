@@ -70,6 +70,8 @@ public sealed class KvClient : IKvClient
     /// <summary>Limits by prefix, which etcd does not have.</summary>
     public LimitCalls Limits { get; }
 
+    internal SettingCalls Settings => new(_sender);
+
     /// <summary>
     /// The server's Lock service, in which a member waits on behalf of the client. In contrast, <see cref="Locks"/>
     /// runs in the client, and so keeps waiting if that member fails.

@@ -26,6 +26,8 @@ internal sealed class MemoryMember : IAsyncDisposable
     private readonly SimpleTokens _tokens;
     private readonly KvNode _node;
     private readonly ITimer _ticks;
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly Task _compacting;
 
     public MemoryMember(MemberState state)
     {
@@ -83,6 +85,7 @@ internal sealed class MemoryMember : IAsyncDisposable
             api,
             security
         );
+        _compacting = Services.AutoCompaction.RunAsync(_stopping.Token);
         _ticks = api.Time.CreateTimer(_ => Tick(), state: null, options.TickInterval, options.TickInterval);
     }
 
@@ -108,6 +111,8 @@ internal sealed class MemoryMember : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _ticks.DisposeAsync().ConfigureAwait(false);
+        await _stopping.CancelAsync().ConfigureAwait(false);
+        await _compacting.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _lanes.Stop();
         try
         {
@@ -119,6 +124,7 @@ internal sealed class MemoryMember : IAsyncDisposable
             Services.Dispose();
             _calls.Dispose();
             _tokens.Dispose();
+            _stopping.Dispose();
         }
     }
 
@@ -126,7 +132,10 @@ internal sealed class MemoryMember : IAsyncDisposable
     private void Tick()
     {
         lock (_lanes)
+        {
             _node.Tick(_node.Now);
+            Services.OnTick();
+        }
     }
 }
 

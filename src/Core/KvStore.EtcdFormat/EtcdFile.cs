@@ -23,6 +23,9 @@ internal static class EtcdFile
     /// </summary>
     public const string Limits = "kvstoreLimits";
 
+    /// <summary>The bucket of the cluster's settings. Only files with settings have it; etcd ignores it.</summary>
+    public const string Settings = "kvstoreSettings";
+
     public const string Leases = "lease";
 
     /// <summary>The bucket of alarms. Each key is an AlarmMember, and the values are empty.</summary>

@@ -6,8 +6,4 @@ namespace KvStore.Node;
 /// The replicated state that operators change: members, alarms and authentication. The tables are immutable and
 /// compared by reference.
 /// </summary>
-public readonly record struct ClusterFacts(MemberTable Members, AlarmTable Alarms, AuthTable Auth)
-{
-    /// <inheritdoc cref="Applier.OutOfMemory"/>
-    public IReadOnlySet<Primitives.MemberId>? OutOfMemory { get; init; }
-}
+public readonly record struct ClusterFacts(MemberTable Members, AlarmTable Alarms, AuthTable Auth);

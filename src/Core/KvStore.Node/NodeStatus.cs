@@ -224,6 +224,11 @@ public sealed record AppliedStatus(IReadOnlyList<Alarm> Alarms, long RetainedByt
     /// </summary>
     public long DatabaseBytes => Math.Max(RetainedBytes + (Leases * Quota.LeaseGrantCostBytes), 1);
 
+    /// <summary>The table of <see cref="Alarms"/>, which also knows who has raised them.</summary>
+    public AlarmTable AlarmTable { get; init; } = AlarmTable.Empty;
+
+    public SettingTable Settings { get; init; } = SettingTable.Empty;
+
     /// <summary>The number of operations since the store was opened; for metrics.</summary>
     public ApplyCounts Counts { get; init; }
 

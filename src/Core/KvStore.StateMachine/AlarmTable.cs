@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Collections.Immutable;
 using System.Linq;
 using KvStore.Platform;
 using KvStore.Primitives;
@@ -8,19 +9,22 @@ namespace KvStore.StateMachine;
 
 /// <summary>
 /// The active alarms, and the commands that they forbid. Immutable: a change creates a new table, so any thread may
-/// read it. Stored as <c>x</c> + kind (4 bytes) + member (8 bytes), both big-endian, with an empty value.
+/// read it. Stored as <c>x</c> + kind (4 bytes) + member (8 bytes), both big-endian. The value is the
+/// <see cref="AlarmOrigin"/> in one byte, or empty for `Other`.
 /// </summary>
 public sealed class AlarmTable
 {
-    public static readonly AlarmTable Empty = new([]);
+    public static readonly AlarmTable Empty = new([], []);
 
     private const byte Table = (byte)'x';
     private const int KeyBytes = 13;
 
     private readonly Alarm[] _alarms;
+    private readonly ImmutableDictionary<Alarm, AlarmOrigin> _origins;
 
-    private AlarmTable(Alarm[] alarms)
+    private AlarmTable(Alarm[] alarms, ImmutableDictionary<Alarm, AlarmOrigin> origins)
     {
+        _origins = origins;
         _alarms = alarms;
         HasNoSpace = Array.Exists(alarms, alarm => alarm.Kind == AlarmKind.NoSpace);
         HasCorrupt = Array.Exists(alarms, alarm => alarm.Kind == AlarmKind.Corrupt);
@@ -32,6 +36,9 @@ public sealed class AlarmTable
     public bool HasNoSpace { get; }
 
     public bool HasCorrupt { get; }
+
+    /// <summary>Who has raised the alarm; `Other` if it is not active.</summary>
+    public AlarmOrigin OriginOf(Alarm alarm) => _origins.GetValueOrDefault(alarm);
 
     /// <summary>True if a CORRUPT alarm was raised for the given member.</summary>
     public static bool Names(IReadOnlyList<Alarm> alarms, MemberId member)
@@ -73,25 +80,29 @@ public sealed class AlarmTable
         return takesSpace ? EtcdErrors.NoSpace : null;
     }
 
-    internal AlarmTable With(Alarm alarm)
+    internal AlarmTable With(Alarm alarm, AlarmOrigin origin)
     {
+        var origins = _origins.SetItem(alarm, origin);
         var position = Array.BinarySearch(_alarms, alarm);
         if (position >= 0)
-            return this;
+            return new AlarmTable(_alarms, origins);
         List<Alarm> alarms = [.. _alarms];
         alarms.Insert(~position, alarm);
-        return new AlarmTable([.. alarms]);
+        return new AlarmTable([.. alarms], origins);
     }
 
-    internal AlarmTable Without(Alarm alarm) => new(Array.FindAll(_alarms, other => other != alarm));
+    internal AlarmTable Without(Alarm alarm) =>
+        new(Array.FindAll(_alarms, other => other != alarm), _origins.Remove(alarm));
 
     internal bool Contains(Alarm alarm) => Array.BinarySearch(_alarms, alarm) >= 0;
 
-    public static void Put(StoreBatch batch, Alarm alarm)
+    public static void Put(StoreBatch batch, Alarm alarm) => Put(batch, alarm, AlarmOrigin.Other);
+
+    internal static void Put(StoreBatch batch, Alarm alarm, AlarmOrigin origin)
     {
         Span<byte> key = stackalloc byte[KeyBytes];
         WriteKey(key, alarm);
-        batch.Put(key, default);
+        batch.Put(key, origin == AlarmOrigin.Other ? [] : [(byte)origin]);
     }
 
     internal static void Delete(StoreBatch batch, Alarm alarm)
@@ -104,16 +115,20 @@ public sealed class AlarmTable
     public static AlarmTable Load(IOrderedStore store)
     {
         var alarms = new List<Alarm>();
+        var origins = ImmutableDictionary<Alarm, AlarmOrigin>.Empty;
         using var scan = store.Scan([Table], [Table + 1]);
         while (scan.MoveNext())
         {
             Check.That(scan.Key.Length == KeyBytes, "a stored alarm has a kind and a member");
             var kind = (AlarmKind)BinaryPrimitives.ReadInt32BigEndian(scan.Key[1..]);
-            alarms.Add(new Alarm(kind, new MemberId(BinaryPrimitives.ReadUInt64BigEndian(scan.Key[5..]))));
+            var alarm = new Alarm(kind, new MemberId(BinaryPrimitives.ReadUInt64BigEndian(scan.Key[5..])));
+            alarms.Add(alarm);
+            if (scan.Value is [var origin])
+                origins = origins.Add(alarm, (AlarmOrigin)origin);
         }
 
         alarms.Sort();
-        return new AlarmTable([.. alarms]);
+        return new AlarmTable([.. alarms], origins);
     }
 
     private static bool IsOfKeysOrLeases(CommandKind kind) =>
@@ -141,6 +156,22 @@ public readonly record struct Alarm(AlarmKind Kind, MemberId Member) : IComparab
         var kind = ((int)Kind).CompareTo((int)other.Kind);
         return kind != 0 ? kind : Member.CompareTo(other.Member);
     }
+}
+
+/// <summary>
+/// Who has raised an alarm. 0.2.2174 does not record it, so members may differ in it, and which alarms are active never
+/// depends on it. The numbers are stored.
+/// </summary>
+public enum AlarmOrigin
+{
+    /// <summary>A client, or nobody knows. Such an alarm stays until a client clears it.</summary>
+    Other = 0,
+
+    /// <summary>The member that the NOSPACE alarm names, because its quota was full.</summary>
+    OwnQuota = 1,
+
+    /// <summary>The member that the NOSPACE alarm names, because its keys did not fit into its memory.</summary>
+    OwnMemory = 2,
 }
 
 /// <summary>The numbers of <c>etcdserverpb.AlarmType</c>.</summary>

@@ -32,13 +32,14 @@ public sealed class Applier
     private readonly ClusterApplier _cluster;
     private readonly AuthApplier _auth;
     private readonly LimitApplier _limits;
+    private readonly SettingApplier _settings;
     private readonly CommandResponse _response;
     private readonly AppliedDigest _digest;
     private readonly bool _restartsDigest;
     private long _leasesGranted;
     private long _leasesRevoked;
 
-    /// <summary>Loads leases, members, alarms, limits and users from the store of <paramref name="keys"/>.</summary>
+    /// <summary>Loads leases, members, alarms, limits, settings and users from the store of <paramref name="keys"/>.</summary>
     public Applier(MvccStore keys, IOrderedStore store, ApplierOptions options, ITraceSink trace)
     {
         Check.That(options.ResponseBytesMax > 0, "ResponseBytesMax is positive");
@@ -48,6 +49,7 @@ public sealed class Applier
         Leases = new Lessor(options.Leases);
         LeaseRecords.Load(store, _writer, Leases);
         _limits = new LimitApplier(_writer, store);
+        _settings = new SettingApplier(_writer, store);
         _response = new CommandResponse(_writer, options);
         _keys = new KvApplier(_writer, Leases, _limits, _response);
         _txns = new TxnApplier(_writer, _keys, _limits, _response);
@@ -69,10 +71,9 @@ public sealed class Applier
 
     public AlarmTable Alarms => _alarms.Table;
 
-    /// <inheritdoc cref="AlarmApplier.OutOfMemory"/>
-    public IReadOnlySet<MemberId> OutOfMemory => _alarms.OutOfMemory;
-
     public LimitTable Limits => _limits.Table;
+
+    public SettingTable Settings => _settings.Table;
 
     public ClusterState Cluster => _cluster.State;
 
@@ -198,6 +199,8 @@ public sealed class Applier
                 return _limits.ApplySet(command.Kind, command.Operation, _response.Body);
             case CommandKind.LimitRemove:
                 return _limits.ApplyRemove(command.Operation);
+            case CommandKind.SettingChange:
+                return _settings.Apply(command.Operation);
             case CommandKind.MemberAttributes
                 when Protocol.Commands.MemberAttributes.Parser.TryParse(command.Operation, out var attributes):
                 ApplyAttributes(attributes);

@@ -103,6 +103,7 @@ public enum CommandKind
     LimitSet = 50,
     LimitRemove = 51,
     LimitSetWithByteRate = 52,
+    SettingChange = 60,
 }
 
 /// <summary>

@@ -28,6 +28,8 @@ public readonly record struct Quota
 
     public long LimitBytes => _limitBytes;
 
+    public bool IsAbove(Quota other) => !other.IsOff && (IsOff || _limitBytes > other._limitBytes);
+
     /// <summary>
     /// True if a request of this cost still fits the quota; a cost of zero always does. <paramref name="usedBytes"/> is
     /// the reported database size.

@@ -32,6 +32,12 @@ public static class StateTables
     public static ReadOnlySpan<byte> Limits => "aq"u8;
 
     /// <summary>
+    /// The key prefix of the record of <see cref="SettingTable"/>. It is in the auth table for the same reason as the
+    /// limits.
+    /// </summary>
+    public static ReadOnlySpan<byte> Settings => "ac"u8;
+
+    /// <summary>
     /// The key prefix of missing leases (<see cref="PutOrphan"/>), followed by the id. The value is empty. etcd's file
     /// has no such records.
     /// </summary>
@@ -60,6 +66,7 @@ public static class StateTables
         AlarmTable.Load(store);
         AuthRecords.Load(store);
         LimitTable.Load(store);
+        SettingTable.Load(store);
         ClusterRecords.LoadMembers(store);
         ClusterRecords.LoadClusterId(store);
         ClusterRecords.LoadHistory(store);

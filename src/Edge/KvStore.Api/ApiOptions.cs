@@ -59,6 +59,12 @@ public sealed record ApiOptions
     /// <summary>--quota-backend-bytes as given: 0 means etcd's 2 GiB, a negative value means no quota.</summary>
     public long QuotaBytes { get; init; }
 
+    /// <summary>--auto-compaction-mode and --auto-compaction-retention.</summary>
+    public CompactionRetention AutoCompaction { get; init; }
+
+    /// <summary>Measures the free space on the disk of the data directory. The result is null if it is unknown.</summary>
+    public Func<Task<long?>> MeasureFreeBytes { get; init; } = static () => Task.FromResult<long?>(long.MaxValue);
+
     /// <summary>
     /// Memory for calls that a prefix limit has refused and whose answers are delayed: about 8,000 small calls, or 40
     /// of the largest. Further refusals are not delayed.

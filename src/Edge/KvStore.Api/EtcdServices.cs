@@ -38,7 +38,11 @@ public sealed class EtcdServices : IDisposable
         calls.Writes = nodeCalls.Writes;
         calls.TimeoutError = nodeCalls.TimeoutError;
         options.Audit?.Identity = nodeCalls.Identity;
-        var quota = new QuotaGuard(node, nodeCalls, options);
+        Settings = new SettingsInForce(node, options);
+        AutoCompaction = new AutoCompaction(node, nodeCalls, Settings, options);
+        QuotaMetrics = new QuotaMetrics(node, Settings);
+        var capacities = new MemberCapacities(node, peers, options);
+        var quota = new QuotaGuard(node, nodeCalls, Settings, options);
         _quota = quota;
         var accounts = new LimitAccounts(options.Time);
         _leaderChanges = new LeaderChanges(node, options.Time);
@@ -64,7 +68,16 @@ public sealed class EtcdServices : IDisposable
         Digests = new DigestCheck(node, Comparison, options.Time, options.Logger);
         var fitting = new FittingSnapshots(node, peers, options);
         NonVoter = new NonVoterGuard(node, quota.Keys, fitting, options.Logger);
-        PeerCalls = new PeerCalls(leader, leases, Comparison.Answers, promotion, progress, NonVoter, fitting);
+        PeerCalls = new PeerCalls(
+            leader,
+            leases,
+            Comparison.Answers,
+            promotion,
+            progress,
+            NonVoter,
+            fitting,
+            capacities
+        );
         Refusals = options.Refusals;
         Table = new GrpcServiceTable { NewCall = static start => new EtcdCall(start) };
         var queues = new CallQueues(nodeCalls.Writes, options, security);
@@ -86,7 +99,16 @@ public sealed class EtcdServices : IDisposable
         var lease = new LeaseService(node, nodeCalls, leases, queues, _leaders, quota, headers, options);
         var cluster = new ClusterService(node, nodeCalls, promotion, proposals, headers, measures);
         var membership = new MembershipService(node, nodeCalls, proposals, progress, headers);
-        var maintenance = new MaintenanceService(node, nodeCalls, quota, obstacles, headers, measures, options);
+        var maintenance = new MaintenanceService(
+            node,
+            nodeCalls,
+            quota,
+            Settings,
+            obstacles,
+            headers,
+            measures,
+            options
+        );
         var auth = new AuthService(node, nodeCalls, new PasswordHasher(security, queues.Logins), headers);
         Table.MapGrpcService(KV.Descriptor, () => [kv.Bind()]);
         Table.MapGrpcService(Protocol.Etcd.Watch.Descriptor, () => [watch.Bind()]);
@@ -105,6 +127,10 @@ public sealed class EtcdServices : IDisposable
         Table.MapGrpcService(Protocol.Lock.Lock.Descriptor, () => [Protocol.Lock.Lock.BindService(new LockService())]);
         Table.MapGrpcService(Protocol.PrefixLimits.Limits.Descriptor, () =>
             [Protocol.PrefixLimits.Limits.BindService(new LimitService(node, nodeCalls, headers))]
+        );
+        var configuration = new ConfigurationService(node, nodeCalls, peers, capacities, Settings, headers);
+        Table.MapGrpcService(Protocol.Settings.Configuration.Descriptor, () =>
+            [Protocol.Settings.Configuration.BindService(configuration)]
         );
         Table.MapGrpcService(Protocol.Election.Election.Descriptor, () =>
             [Protocol.Election.Election.BindService(new ElectionService())]
@@ -138,6 +164,12 @@ public sealed class EtcdServices : IDisposable
     public GrpcServiceTable Table { get; }
 
     public NodeCalls Calls { get; }
+
+    public SettingsInForce Settings { get; }
+
+    public AutoCompaction AutoCompaction { get; }
+
+    public QuotaMetrics QuotaMetrics { get; }
 
     public IRequestTurnstile RequestTurnstile { get; }
 
@@ -179,9 +211,10 @@ public sealed class EtcdServices : IDisposable
             Calls.Identity.OnRefused(call, status.Message);
     }
 
-    /// <summary>Call this with each tick if <see cref="ApiOptions.Memory"/> limits the keys.</summary>
+    /// <summary>Call this with each tick.</summary>
     public void OnTick()
     {
+        Settings.OnTick();
         _quota.OnTick();
         NonVoter.OnTick();
     }

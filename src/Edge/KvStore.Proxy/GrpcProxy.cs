@@ -9,6 +9,7 @@ using KvStore.Protocol.Health;
 using KvStore.Protocol.Lock;
 using KvStore.Protocol.Memberships;
 using KvStore.Protocol.PrefixLimits;
+using KvStore.Protocol.Settings;
 
 namespace KvStore.Proxy;
 
@@ -50,6 +51,7 @@ internal sealed class GrpcProxy : IAsyncDisposable
             ElectionReflection.Descriptor,
             MembershipReflection.Descriptor,
             LimitsReflection.Descriptor,
+            ConfigurationReflection.Descriptor,
             HealthReflection.Descriptor,
         ];
         foreach (var service in files.SelectMany(static file => file.Services))

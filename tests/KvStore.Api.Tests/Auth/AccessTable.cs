@@ -6,6 +6,7 @@ using KvStore.Protocol.Health;
 using KvStore.Protocol.Lock;
 using KvStore.Protocol.Memberships;
 using KvStore.Protocol.PrefixLimits;
+using KvStore.Protocol.Settings;
 using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
@@ -245,6 +246,9 @@ internal static class AccessTable
         yield return new(limits + "LimitSet", new LimitSetRequest { Prefix = Key("limited/"), Keys = 1 }, Root);
         yield return new(limits + "LimitList", new LimitListRequest(), Root);
         yield return new(limits + "LimitRemove", new LimitRemoveRequest { Prefix = Key("limited/") }, Root);
+        var retention = new ClusterSettings { AutoCompaction = new() };
+        yield return new(GrpcPaths.SettingChange, new SettingChangeRequest { Values = retention }, Root);
+        yield return new(GrpcPaths.SettingList, new SettingListRequest(), Root);
     }
 
     private static IEnumerable<AccessRow> Users()

@@ -87,6 +87,8 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
         new(_applier.Alarms.Alarms, RetainedBytes, _applier.Leases.Count)
         {
             BytesPerSecondMax = BytesPerSecondMax,
+            AlarmTable = _applier.Alarms,
+            Settings = _applier.Settings,
             Counts = _applier.Counts,
             Marks = _applier.Marks,
             Digest = _applier.Digest,

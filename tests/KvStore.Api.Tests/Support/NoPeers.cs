@@ -18,6 +18,8 @@ internal sealed class NoPeers : IPeerCalls
 
     public TimeSpan? Connected { get; set; } = TimeSpan.FromHours(1);
 
+    public PeerFeatures Features { get; set; } = PeerFeatures.All;
+
     public ValueTask<ReadOnlyMemory<byte>> CallAsync(
         MemberId to,
         string method,
@@ -32,5 +34,5 @@ internal sealed class NoPeers : IPeerCalls
 
     public TimeSpan? ConnectedFor(MemberId member) => Connected;
 
-    public PeerFeatures FeaturesOf(MemberId member) => PeerFeatures.All;
+    public PeerFeatures FeaturesOf(MemberId member) => Features;
 }

@@ -84,6 +84,10 @@ internal static class FindingsPage
             Warning,
             $"At the present rate, the quota is full within {Time(Of("SpaceChecks._horizon"))}."
         ),
+        [Ailment.ClientCertificateExpires] = (
+            Warning,
+            $"A client has connected with a certificate that expires within {Time(Of("SecurityChecks._warnBefore"))}."
+        ),
         [Ailment.CertificateExpires] = (
             Warning,
             $"A certificate of a member, or your own `--cert` or `--cacert`, expires within {Time(Of("SecurityChecks._warnBefore"))}. "

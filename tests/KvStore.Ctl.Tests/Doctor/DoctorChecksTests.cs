@@ -283,6 +283,73 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
     }
 
     [Theory]
+    [InlineData("old_versions", "Old versions take 900 MB. Remove them with `kvctl compaction")]
+    [InlineData("live_keys", "Live keys take 900 MB")]
+    [InlineData("leases", "Leases take 900 MB")]
+    public void SpaceLow_NamesWhatFillsTheQuota(string part, string expected)
+    {
+        var full = Sound(1) with { Metrics = Page(Started(1), ($"{SpaceChecks.QuotaUse}{{part=\"{part}\"}}", 9e8)) };
+        full.Status!.DbSize = full.Status.DbSizeInUse = 950_000_000;
+
+        AdviceOf(Judge(full), "SpaceLow").Should().StartWith(expected);
+    }
+
+    [Fact]
+    public void AlarmNoSpace_AfterACompaction_IsJudgedByTheSizeInUse()
+    {
+        var compacted = Sound(1);
+        compacted.Status!.DbSize = 990_000_000;
+        compacted.Status.Conditions = new()
+        {
+            Alarms =
+            {
+                new Protocol.Conditions.RaisedAlarm { Type = 1, Member = 1 },
+            },
+        };
+
+        Found(compacted).Should().Be("Critical AlarmRaised");
+        AdviceOf(Judge(compacted), "AlarmRaised").Should().StartWith("The quota has room (500 MB of 1.0 GB).");
+    }
+
+    [Fact]
+    public void Flags_ThatTheClustersSettingsOverride_AreNoFinding()
+    {
+        var reading = Sound(1);
+        reading.Status!.DbSizeQuota = 2_000_000_000;
+        Found(reading).Should().Be("Warning SettingsDiffer");
+
+        reading.Status.EffectiveSettings = new()
+        {
+            IsQuotaOfCluster = true,
+            AutoCompaction = new() { Revisions = 1 },
+        };
+
+        Found(reading).Should().BeEmpty();
+    }
+
+    [Fact]
+    public void Client_WithACertificateThatExpires_IsNamed()
+    {
+        var series = $"{SecurityChecks.ClientExpirations}{{client=\"shop\"}}";
+        var reading = Sound(1) with { Metrics = Page(Started(1), (series, _now.ToUnixTimeSeconds() + (3 * Day))) };
+
+        Found(reading).Should().Be("Warning ClientCertificateExpires");
+        AdviceOf(Judge(reading), "ClientCertificateExpires").Should().Contain("`kvctl cert renew`");
+    }
+
+    [Theory]
+    [InlineData(30_000, "", false)]
+    [InlineData(42_000, "", true)]
+    [InlineData(0, "no space, try later", true)]
+    public void Archive_ThatLagsOrFails_IsAProblemForStatusAndConsole(long lagMs, string problem, bool expected)
+    {
+        var archive = new ArchiveStatus { LagMs = lagMs, Problem = problem };
+
+        ArchiveVerdict.HasProblem(archive).Should().Be(expected);
+        Rows.SentenceOf(archive).Should().EndWith(problem);
+    }
+
+    [Theory]
     [InlineData(0.5, "with --quota-backend-bytes=BYTES")]
     [InlineData(1.01, "more memory")]
     [InlineData(null, "more memory")]
@@ -423,6 +490,7 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
         "m1",
         "`kvctl member remove 1` and `kvctl member add m1 --peer-urls https://10.0.0.1:2380`"
     )]
+    [InlineData("https://10.0.0.1:2380", "/srv/certs/m2.crt", "m1", "run `kvctl cluster add NEW=HOST --replace m1`")]
     [InlineData("https://a$(b):2380", "/pki/peer.crt", "m1; reboot", "`kvctl member add NAME --peer-urls URLS`")]
     public void MemberDown_HasTheCommandsOfItsInstallation(
         string peerUrl,

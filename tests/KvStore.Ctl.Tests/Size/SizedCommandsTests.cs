@@ -50,7 +50,8 @@ public sealed class SizedCommandsTests
             "alarm disarm, alarm list, auth disable, auth enable, auth status, downgrade cancel, downgrade enable, "
             + "downgrade validate, elect, endpoint health, endpoint status, lease grant, lease keep-alive, limit list, "
             + "lock, member list, member update, migrate, move-leader, put, role add, role delete, role get, "
-            + "role grant-permission, role list, role revoke-permission, status, user add, user delete, user get, "
+            + "role grant-permission, role list, role revoke-permission, setting list, setting remove, "
+            + "setting set, status, user add, user delete, user get, "
             + "user grant-role, user list, user passwd, user revoke-role",
         ["They change the member list. A new member catches up by itself, as after `member replace`."] =
             "cluster add, cluster remove, member add, member promote, member remove",

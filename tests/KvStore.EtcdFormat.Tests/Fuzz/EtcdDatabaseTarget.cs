@@ -17,6 +17,7 @@ public sealed class EtcdDatabaseTarget : FuzzTarget
     public override IEnumerable<string> Words =>
         [
             EtcdFile.Limits,
+            EtcdFile.Settings,
             EtcdFile.RemovedMembers,
             "clusterVersion",
             "downgrade",

@@ -30,6 +30,8 @@ public sealed class OneMachineTests : IDisposable
         await _machine.RunBlockAsync("compact");
         await _machine.RunBlockAsync("space-again");
         (await _machine.ShellAsync("kvctl alarm list; kvctl put k < value")).Should().Be("OK\n");
+        (await _machine.RunBlockAsync("raise-quota", "QUOTA=100MB")).Should().StartWith("quota: 100 MB (set for");
+        (await _machine.RunBlockAsync("auto-compaction")).Should().Contain("keeps 1h0m0s (set for the cluster)");
         (await _machine.RunBlockAsync("downgrade", "TARGET=3.6.0")).Should().Contain("Downgrade enable success");
     }
 

@@ -14,6 +14,7 @@ public sealed class StateChecks
     private readonly Dictionary<Term, MemberId> _leaders = [];
     private readonly Dictionary<LogIndex, (Revision Revision, uint Hash)> _states = [];
     private readonly Dictionary<LogIndex, uint> _digests = [];
+    private readonly Dictionary<LogIndex, SettingTable> _settings = [];
     private readonly ByteWriter _value = new();
 
     public StateChecks(SimulatedWorld world) => _world = world;
@@ -50,6 +51,12 @@ public sealed class StateChecks
                     $"member {member} at entry {index} has the digest {checksum}, another had {_digests[index]}"
                 );
         }
+    }
+
+    public void OnSettings(MemberId member, LogIndex index, SettingTable settings)
+    {
+        if (!_settings.TryAdd(index, settings) && _settings[index] != settings)
+            _world.Fail($"member {member} at entry {index} has {settings}, another had {_settings[index]}");
     }
 
     private uint HashOf(MvccView view)

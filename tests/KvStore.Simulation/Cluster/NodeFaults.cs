@@ -15,6 +15,8 @@ internal sealed record NodeFaults
 
     public TimeSpan? DiskFullEvery { get; private init; }
 
+    public TimeSpan? SettingEvery { get; private init; }
+
     public TimeSpan? HangEvery { get; private init; }
 
     public TimeSpan? SlowLinkEvery { get; private init; }
@@ -51,6 +53,7 @@ internal sealed record NodeFaults
             SlowLane = chance.Chance(1, 3) ? lanes[chance.Below(lanes.Length)] : null,
             SlowLaneDelay = TimeSpan.FromMilliseconds(chance.Between(1, 60)),
             LaneCapacityMax = chance.Chance(1, 4) ? 4 + chance.Below(60) : null,
+            SettingEvery = Sometimes(chance, 3),
         };
     }
 

@@ -175,6 +175,7 @@ internal sealed class NodeMember : IReplies<Reply>
         using var view = node.OpenView();
         _run.States.OnApplied(Id, index, view);
         _run.States.OnDigest(Id, node.Applied.Digest);
+        _run.States.OnSettings(Id, index, node.Applied.Settings);
         _run.Events.OnPublished(view);
         _run.OnApplied(this, index);
         _run.Archive?.OnApplied(Id, node, index);

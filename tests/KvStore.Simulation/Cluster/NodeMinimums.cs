@@ -34,6 +34,7 @@ public static class NodeMinimums
         ["fault: new leader after a snapshot"] = 1,
         ["fault: process paused"] = 100,
         ["fault: membership change"] = 50,
+        ["fault: a setting changes"] = 150,
         ["fault: log hangs"] = 5,
         ["fault: store hangs"] = 5,
         ["fault: apply hangs"] = 5,

@@ -293,6 +293,7 @@ public sealed class NodeRun
                     freeBytes: World.Chance.Below(20_000)
                 )
         );
+        Repeat(Faults.SettingEvery, new SettingFaults(this).Change);
         Repeat(Plan.CrashEvery, () => AnyMember().Kill());
         Repeat(Plan.DiskFaultEvery, BreakADisk);
         Repeat(Plan.CutEvery, () => Network.CutSome(_members.Keys, World.Chance));

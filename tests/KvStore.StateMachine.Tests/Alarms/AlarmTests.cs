@@ -92,21 +92,29 @@ public sealed class AlarmTests : IDisposable
     }
 
     [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public void Alarm_BlamesMemory_OnlyIfItsRequestDoes(bool isOfMemory)
+    [InlineData(new[] { AlarmOrigin.OwnQuota }, AlarmOrigin.OwnQuota)]
+    [InlineData(new[] { AlarmOrigin.OwnMemory }, AlarmOrigin.OwnMemory)]
+    [InlineData(new[] { AlarmOrigin.Other, AlarmOrigin.OwnQuota }, AlarmOrigin.Other)]
+    [InlineData(new[] { AlarmOrigin.OwnQuota, AlarmOrigin.Other }, AlarmOrigin.Other)]
+    public void Origin_IsAClientsOnceAClientHasRaisedIt_AlsoAfterARestart(AlarmOrigin[] raisers, AlarmOrigin expected)
     {
-        _machine.Apply(
-            CommandKind.Alarm,
-            new AlarmRequest
+        var alarm = new Alarm(AlarmKind.NoSpace, new Primitives.MemberId(7));
+        foreach (var origin in raisers)
+        {
+            var request = new AlarmRequest
             {
                 Action = AlarmAction.Activate,
                 MemberID = 7,
                 Alarm = AlarmType.Nospace,
-                IsOfMemory = isOfMemory,
-            }
-        );
-        _machine.Applier.OutOfMemory.Should().HaveCount(isOfMemory ? 1 : 0);
+            };
+            if (origin != AlarmOrigin.Other)
+                request.IsOfMemory = origin == AlarmOrigin.OwnMemory;
+            _machine.Apply(CommandKind.Alarm, request);
+        }
+
+        _machine.Applier.Alarms.OriginOf(alarm).Should().Be(expected);
+        _machine.Restart();
+        _machine.Applier.Alarms.OriginOf(alarm).Should().Be(expected);
     }
 
     [Fact]

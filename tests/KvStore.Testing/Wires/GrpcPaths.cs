@@ -50,6 +50,9 @@ public static class GrpcPaths
     public const string HealthCheck = HealthService + "Check";
     public const string HealthWatch = HealthService + "Watch";
 
+    public const string SettingChange = "/kvstore.configuration.Configuration/SettingChange";
+    public const string SettingList = "/kvstore.configuration.Configuration/SettingList";
+
     public const string LimitsService = "/kvstore.limits.Limits/";
     public const string LimitRemove = LimitsService + "LimitRemove";
     public const string LimitSet = LimitsService + "LimitSet";

@@ -51,6 +51,7 @@ internal static class CommandTree
             new(
                 "Maintenance",
                 [
+                    SettingCommands.Group,
                     CompactionCommand.Definition,
                     DefragCommand.Definition,
                     HashKvCommand.Definition,

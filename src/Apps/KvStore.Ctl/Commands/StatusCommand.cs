@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using KvStore.Protocol.Archives;
 using KvStore.Protocol.Etcd;
+using KvStore.Protocol.Settings;
 
 namespace KvStore.Ctl;
 
@@ -47,20 +48,26 @@ internal sealed class StatusCommand(ExaminedCluster cluster)
             .. alarms.Select(TextOf),
             .. cluster.Members.Count > 0 ? StrayProblems() : ListProblems(),
         ];
-        var archive = Archive();
+        var archive = ArchiveVerdict.StatusOf(cluster.Statuses);
         // A learner alone cannot show whether its cluster serves, so it is no reason for an alarm.
         var isLoneLearner = cluster.Members.Count == 0 && rows.Exists(static row => row.IsHealthy);
         var isServing = alarms.Count == 0 && (cluster.Readings.Any(Serves) || isLoneLearner);
         var isSound =
-            problems.Count == 0
-            && rows.TrueForAll(static row => row.IsHealthy)
-            && archive is not { Problem.Length: > 0 };
+            problems.Count == 0 && rows.TrueForAll(static row => row.IsHealthy) && !ArchiveVerdict.HasProblem(archive);
         Severity? severity =
             !isServing ? Severity.Critical
             : !isSound ? Severity.Warning
             : null;
         var revision = cluster.Statuses.Max(static status => (long?)status.Header.Revision);
-        return new Report(severity, revision, rows, problems, archive, HasMembers: cluster.Members.Count > 0);
+        return new Report(
+            severity,
+            revision,
+            rows,
+            problems,
+            archive,
+            Settings(),
+            HasMembers: cluster.Members.Count > 0
+        );
     }
 
     private string TextOf((AlarmType Type, ulong Member) alarm) =>
@@ -79,12 +86,9 @@ internal sealed class StatusCommand(ExaminedCluster cluster)
             .Select(static reading => reading.IsProxy ? "this is a proxy" : MemberReading.Words(reading.MembersFailure))
             .Select(static cause => $"the members are unknown ({cause}), so the rows show the endpoints");
 
-    /// <summary>The member that writes the archive knows its lag best.</summary>
-    private ArchiveStatus? Archive() =>
-        cluster
-            .Statuses.Select(static status => status.Archive)
-            .OfType<ArchiveStatus>()
-            .MinBy(static archive => (!archive.IsWriter, archive.LagMs));
+    /// <summary>The members' flags may differ. The leader compacts, so its values are shown.</summary>
+    private EffectiveSettings? Settings() =>
+        cluster.Statuses.MaxBy(static status => status.Leader == status.Header.MemberId)?.EffectiveSettings;
 
     private Row RowOf(ExaminedMember examined)
     {
@@ -142,7 +146,9 @@ internal sealed class StatusCommand(ExaminedCluster cluster)
             .. report.Problems,
         ];
         if (report.Archive is { } archive)
-            notes.Add(GoText.ToShown(Rows.Of(archive)));
+            notes.Add(GoText.ToShown(Rows.SentenceOf(archive)));
+        if (report.Settings is { } settings)
+            notes.Add(SettingText.Of(settings));
         var healthy = report.Rows.Count(static row => row.IsHealthy);
         var noun = report.HasMembers || healthy == 0 ? "" : " endpoints";
         notes.Add(
@@ -200,6 +206,14 @@ internal sealed class StatusCommand(ExaminedCluster cluster)
             ["archive"] = report.Archive is { } archive
                 ? new JsonObject { ["lag_seconds"] = archive.LagMs / 1000.0, ["problem"] = archive.Problem }
                 : null,
+            ["settings"] = report.Settings is { } settings
+                ? new JsonObject
+                {
+                    ["quota_bytes"] = settings.QuotaBytes,
+                    ["retention_seconds"] = settings.AutoCompaction?.Milliseconds / 1000.0,
+                    ["retention_revisions"] = settings.AutoCompaction?.Revisions,
+                }
+                : null,
         };
 
     private static JsonObject JsonOf(Row row) =>
@@ -223,6 +237,7 @@ internal sealed class StatusCommand(ExaminedCluster cluster)
         List<Row> Rows,
         List<string> Problems,
         ArchiveStatus? Archive,
+        EffectiveSettings? Settings,
         bool HasMembers
     );
 

@@ -108,10 +108,12 @@ internal static class Rows
         GoText.Of(string.Join(". ", status.CatchingUp)).Replace(',', ';');
 
     /// <summary>The archive's state, without commas, which separate the simple format's columns.</summary>
-    public static string Of(ArchiveStatus archive) =>
+    public static string Of(ArchiveStatus archive) => SentenceOf(archive).Replace(',', ';');
+
+    public static string SentenceOf(ArchiveStatus archive) =>
         $"archive lag {GoNumbers.Duration(TimeSpan.FromMilliseconds(archive.LagMs))}{(archive.IsWriter ? " (writer)" : "")}"
         + (archive.Gaps == 0 ? "" : $"; gaps: {Number(archive.Gaps)}")
-        + (archive.Problem.Length == 0 ? "" : "; " + GoText.Of(archive.Problem).Replace(',', ';'))
+        + (archive.Problem.Length == 0 ? "" : "; " + GoText.Of(archive.Problem))
         + (
             (archive.Problem.Length == 0 && archive.LagMs < 30_000) || archive.QueueBytes == 0
                 ? ""

@@ -16,6 +16,8 @@ internal sealed record SettingsReport(string Member, IReadOnlyList<SharedSetting
 
     public const string QuotaVariable = "ETCD_QUOTA_BACKEND_BYTES";
 
+    public const string ModeVariable = "ETCD_AUTO_COMPACTION_MODE";
+
     public const string RetentionVariable = "ETCD_AUTO_COMPACTION_RETENTION";
 
     /// <summary><paramref name="quotaBytes"/> is zero if it is not known, and negative if there is no quota.</summary>

@@ -125,6 +125,9 @@ internal sealed record MemberReading(EndpointName Name)
     /// <summary>The bytes in use, without the free pages that etcd reuses before its file grows.</summary>
     public double? UsedBytes => Status is { DbSizeInUse: > 0 } ? Status.DbSizeInUse : SizeBytes;
 
+    /// <summary>The bytes that count against the quota. In etcd that includes the free pages.</summary>
+    public double? QuotaUsedBytes => Status?.Conditions is null ? SizeBytes : UsedBytes;
+
     /// <summary>
     /// The storage quota in bytes: negative if there is none, and zero if it is not known. etcd has it in the status
     /// only since 3.6.

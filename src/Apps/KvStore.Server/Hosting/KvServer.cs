@@ -162,7 +162,7 @@ internal sealed class KvServer : IAsyncDisposable
         _clientListeners = new ClientListeners(_parts, member, _audit?.Trail, _stopping.Token);
         await _clientListeners.ShowMetricsAsync(_parts.Probes);
 
-        var maintenance = new PeriodicMaintenance(node, member.Services, _parts.Api, Options.Maintenance, Logger);
+        var maintenance = new PeriodicMaintenance(node, member.Services, Options.Maintenance, Logger);
         // Skip the initial corruption check after a takeover from etcd: it would stop a member that the takeover's
         // comparison is about to repair.
         if (!verification.IsDue)
@@ -282,6 +282,7 @@ internal sealed class KvServer : IAsyncDisposable
             Audit = _audit?.Trail,
             ArchiveStatus = _archive is null ? null : _archive.Status,
             HadArchive = hadArchive,
+            MeasureFreeBytes = () => _parts.Metrics.Disks.MeasureFreeBytesAsync(Options.DataDirectory),
             SavedPeakBytes = PeakSizeFile.Read(_parts, node),
         };
         var ids = new RequestIds(node.Status.Self, Entropy.NextSeed());

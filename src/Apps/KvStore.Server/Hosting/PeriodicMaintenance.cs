@@ -7,7 +7,6 @@ namespace KvStore.Server;
 internal sealed class PeriodicMaintenance(
     IKvNode node,
     EtcdServices services,
-    ApiOptions options,
     MaintenanceSettings settings,
     ILogger logger
 )
@@ -33,25 +32,12 @@ internal sealed class PeriodicMaintenance(
     public void Start(JobSupervisor jobs, CancellationToken stopping)
     {
         jobs.Start("digest-check", services.Digests.RunAsync, stopping);
-        if (settings.RetainedTime > TimeSpan.Zero)
-            jobs.Start("auto-compaction", Compaction(ByTime), stopping);
-        if (settings.RetainedRevisions > 0)
-            jobs.Start("auto-compaction", Compaction(ByRevision), stopping);
+        jobs.Start("auto-compaction", services.AutoCompaction.RunAsync, stopping);
         if (settings.CheckInterval > TimeSpan.Zero)
             jobs.Start("corruption-check", CheckAllAsync, stopping);
         if (settings.CompactionCheckInterval > TimeSpan.Zero)
             jobs.Start("compaction-check", CheckCompactionsAsync, stopping);
     }
-
-    private Func<CancellationToken, Task> Compaction(Func<TimeSpan, CompactionSchedule> begin)
-    {
-        var compaction = new AutoCompaction(node, services.Calls, options);
-        return stopping => compaction.RunAsync(begin, stopping);
-    }
-
-    private CompactionSchedule ByTime(TimeSpan now) => CompactionSchedule.ByTime(settings.RetainedTime, now);
-
-    private CompactionSchedule ByRevision(TimeSpan _) => CompactionSchedule.ByRevision(settings.RetainedRevisions);
 
     private Task CheckAllAsync(CancellationToken stopping) =>
         _check.RunAsync(settings.CheckInterval, ofCompactions: false, stopping);

@@ -116,6 +116,7 @@ internal sealed class ServerParts
             RequestBytesMax = options.RequestBytesMax,
             TxnOpsMax = options.TxnOperationsMax,
             QuotaBytes = options.QuotaBytes,
+            AutoCompaction = new(options.Maintenance.RetainedTime, options.Maintenance.RetainedRevisions),
             WindowFloorBytes = options.WriteWindowFloorBytes,
             Top = options.Top,
             Placement = options is { LeaderPriority: LeaderPriority.Default, Zone: "" }

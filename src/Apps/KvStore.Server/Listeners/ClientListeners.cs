@@ -36,6 +36,7 @@ internal sealed class ClientListeners : IAsyncDisposable
     private readonly ListenSockets _sockets;
     private readonly DescriptorBudget _descriptors;
     private readonly ClientMemory _memory;
+    private readonly ExpiringClients _expiring;
     private readonly GrpcMiddleware _middleware;
     private readonly HttpEndpoints _http;
     private readonly AccessControl _access;
@@ -57,6 +58,7 @@ internal sealed class ClientListeners : IAsyncDisposable
         _sockets = parts.Sockets;
         _descriptors = parts.Descriptors;
         _memory = memory.Clients;
+        _expiring = metrics.ExpiringClients;
         services.HealthEndpoint.ClientPortsOpen = _clientPortsOpen.Task;
         var calls = new CallMetrics(services.Table, options.MeasuresCalls);
         var middleware = new GrpcMiddlewareOptions
@@ -211,12 +213,20 @@ internal sealed class ClientListeners : IAsyncDisposable
             Urls = endpoints,
             Flag = flag,
             Limits = limits,
-            Tls = _ => TlsSetup.ForListener(_options, _options.ClientTls, role, _logger),
+            Tls = _ => TlsOf(role),
             Pipeline = pipeline,
             Connections = role == "metrics" ? _descriptors.Metrics : _descriptors.Clients,
         };
         _open.Add(await Listeners.StartAsync(_sockets, listener, _logger));
     }
+
+    private TlsServerOptions? TlsOf(string role) =>
+        TlsSetup.ForListener(_options, _options.ClientTls, role, _logger) is { } tls
+            ? tls with
+            {
+                OnAccepted = _expiring.OnAccepted,
+            }
+            : null;
 
     private static bool ShowsKeys(RpcMethod method) =>
         method.Path.StartsWith("/etcdserverpb.KV/", StringComparison.Ordinal)

@@ -98,16 +98,15 @@ internal sealed class ClusterLog(ILogger logger)
 
     private static string NameOf(Alarm alarm) => alarm.Kind.ToString().ToUpperInvariant();
 
-    private string HintOf(Alarm alarm, ClusterFacts facts) =>
+    private static string HintOf(Alarm alarm, ClusterFacts facts) =>
         alarm.Kind switch
         {
-            AlarmKind.NoSpace when facts.OutOfMemory?.Contains(alarm.Member) == true =>
-                "the keys do not fit into the named member's memory, so the cluster refuses writes; delete keys and compact, or raise its memory limit, then run `kvctl alarm disarm`",
-            // After a restart the alarm's cause is unknown, because the store does not keep it.
-            AlarmKind.NoSpace when _last is null =>
-                "the named member's quota or memory was full, so the cluster refuses writes; `kvctl doctor` says what to do",
+            AlarmKind.NoSpace when facts.Alarms.OriginOf(alarm) == AlarmOrigin.OwnMemory =>
+                "the keys do not fit into the named member's memory, so the cluster refuses writes; delete keys and compact, or raise its memory limit; the alarm then ends by itself",
+            AlarmKind.NoSpace when facts.Alarms.OriginOf(alarm) == AlarmOrigin.OwnQuota =>
+                "the quota is full, so the cluster refuses writes; delete keys and compact, or run `kvctl setting set --quota SIZE`; the alarm then ends by itself",
             AlarmKind.NoSpace =>
-                "the quota is full, so the cluster refuses writes; delete keys and compact, or raise --quota-backend-bytes, then run `kvctl alarm disarm`",
+                "a client or an older release has raised the alarm, so the cluster refuses writes until `kvctl alarm disarm`; `kvctl doctor` shows whether the quota is full",
             AlarmKind.Corrupt when alarm.Member.IsNone =>
                 "members have different data, so the cluster refuses requests; start the members that are down, so that a majority can name the one that differs",
             AlarmKind.Corrupt =>

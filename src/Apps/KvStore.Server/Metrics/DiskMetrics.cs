@@ -22,6 +22,13 @@ internal sealed class DiskMetrics(IFileSystem files, IEnumerable<string> directo
 
     public Task RefreshAsync() => _disks.RefreshAsync(CancellationToken.None).AsTask();
 
+    /// <summary>Null if the disk of this directory fails or hangs.</summary>
+    public async Task<long?> MeasureFreeBytesAsync(string directory)
+    {
+        var isFresh = await _disks.RefreshAsync(CancellationToken.None);
+        return isFresh && _disks.Last!.TryGetValue(directory, out var disk) ? disk.FreeBytes : null;
+    }
+
     public void WriteTo(PrometheusText text)
     {
         Write(MetricTable.DiskFreeBytes, static disk => disk.FreeBytes);

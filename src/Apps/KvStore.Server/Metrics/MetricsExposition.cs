@@ -42,10 +42,12 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
     ];
 
     private readonly ScrapeCounts _scrapes = new();
-    private readonly DiskMetrics _disks = new(
-        new OsFileSystem(),
-        options.WalDirectory is [_, ..] log ? [options.DataDirectory, log] : [options.DataDirectory]
-    );
+
+    public DiskMetrics Disks { get; } =
+        new(
+            new OsFileSystem(),
+            options.WalDirectory is [_, ..] log ? [options.DataDirectory, log] : [options.DataDirectory]
+        );
 
     public SlowRequests Slow => slow;
 
@@ -53,6 +55,8 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
     public Action<TimeSpan>? OnSlowSync { get; set; }
 
     public CleaningCounts Cleanings { get; } = new();
+
+    public ExpiringClients ExpiringClients { get; } = new(TimeProvider.System);
 
     public PeerMetrics Peers { get; } = new();
 
@@ -112,7 +116,7 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
     {
         await Task.WhenAll(
             services.Metrics.RefreshAsync(),
-            _disks.RefreshAsync(),
+            Disks.RefreshAsync(),
             Certificates?.RefreshAsync() ?? Task.CompletedTask
         );
         return _scrapes.Answer(text => WriteTo(text, services, calls, middleware, status));
@@ -144,7 +148,8 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
             text.Only(metric, 0);
         Trace?.WriteTo(text);
         Certificates?.WriteTo(text);
-        _disks.WriteTo(text);
+        ExpiringClients.WriteTo(text);
+        Disks.WriteTo(text);
         Cleanings.WriteTo(text);
         (Audit?.Counts ?? default).WriteTo(text);
         MemberArchive.WriteMetrics(text, Archive);
@@ -156,7 +161,7 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
                 options.Gates.IsEnabled(gate.Name) ? 1 : 0
             );
         text.Only(MetricTable.ServerSlowApplyTotal, slow.SlowApplies);
-        text.Only(MetricTable.ServerQuotaBackendBytes, options.QuotaBytes);
+        services.QuotaMetrics.WriteTo(text);
         text.Only(MetricTable.ServerVersion, 1, $"server_version=\"{HelpText.ApiVersion}\"");
         text.Only(
             MetricTable.ServerGoVersion,

@@ -134,7 +134,7 @@ public sealed class ArchivedChange
     private static ArchivedChange Read(BodyReader fields)
     {
         var change = new ArchivedChange();
-        while (fields.MoveNext(DatedLateField))
+        while (fields.MoveNext(ArchivedRecord.SettingsField))
         {
             switch (fields.Field)
             {
@@ -153,7 +153,7 @@ public sealed class ArchivedChange
                 case PairField:
                     change._versions.Add(new ArchivedVersion(default, fields.Bytes));
                     break;
-                case RecordField:
+                case RecordField or ArchivedRecord.SettingsField:
                     change._records.Add(ArchivedRecord.Read(fields.Nested));
                     break;
                 case CompactedField:

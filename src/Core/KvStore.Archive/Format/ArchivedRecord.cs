@@ -3,7 +3,9 @@ using KvStore.StateMachine;
 
 namespace KvStore.Archive;
 
-/// <summary>A lease, a user, a role, a limit or the state of authentication: its new value, or its deletion.</summary>
+/// <summary>
+/// A lease, a user, a role, a limit, the settings or the state of authentication: its new value, or its deletion.
+/// </summary>
 public readonly record struct ArchivedRecord(
     RecordTable Table,
     ReadOnlyMemory<byte> Name,
@@ -11,6 +13,12 @@ public readonly record struct ArchivedRecord(
     bool IsDeleted
 )
 {
+    /// <summary>
+    /// The field of a change or a part that holds the record of the settings. 0.2.2174 skips this field, but would
+    /// refuse the table, so it can still restore everything else.
+    /// </summary>
+    internal const int SettingsField = 17;
+
     private const int TableField = 1;
     private const int NameField = 2;
     private const int ValueField = 3;
@@ -27,6 +35,7 @@ public readonly record struct ArchivedRecord(
             RecordTable.Role => StateTables.Roles,
             RecordTable.Auth => StateTables.AuthState,
             RecordTable.Limit => StateTables.Limits,
+            RecordTable.Settings => StateTables.Settings,
             _ => StateTables.Orphans,
         };
 
@@ -36,7 +45,7 @@ public readonly record struct ArchivedRecord(
     /// </summary>
     internal static RecordTable? TableOf(ReadOnlySpan<byte> storeKey)
     {
-        for (var table = RecordTable.Lease; table <= RecordTable.MissingLease; table++)
+        for (var table = RecordTable.Lease; table <= RecordTable.Settings; table++)
         {
             if (storeKey.StartsWith(PrefixOf(table)))
                 return table;
@@ -55,7 +64,7 @@ public readonly record struct ArchivedRecord(
     )
     {
         var name = storeKey[PrefixOf(table).Length..];
-        body.WriteTag(field, Wire.WireType.LengthDelimited);
+        body.WriteTag(table == RecordTable.Settings ? SettingsField : field, Wire.WireType.LengthDelimited);
         body.WriteVarint((ulong)(2 + FieldBytes(name) + FieldBytes(value) + (isDeleted ? 2 : 0)));
         body.WriteInt64Field(TableField, (int)table);
         body.WriteMessageField(NameField, name);
@@ -73,7 +82,7 @@ public readonly record struct ArchivedRecord(
         {
             record = fields.Field switch
             {
-                TableField when fields.Number is >= (int)RecordTable.Lease and <= (int)RecordTable.MissingLease =>
+                TableField when fields.Number is >= (int)RecordTable.Lease and <= (int)RecordTable.Settings =>
                     record with
                     {
                         Table = (RecordTable)fields.Number,
@@ -85,7 +94,7 @@ public readonly record struct ArchivedRecord(
             };
         }
 
-        return record.IsValid() ? record : throw fields.Invalid("a lease, user, role or limit is invalid");
+        return record.IsValid() ? record : throw fields.Invalid("a lease, user, role, limit or setting is invalid");
     }
 
     private bool IsValid() =>
@@ -97,6 +106,7 @@ public readonly record struct ArchivedRecord(
             RecordTable.Auth => Name.IsEmpty && Value.Length == 1 + sizeof(ulong),
             RecordTable.Limit => IsDeleted || LimitTable.IsRecord(Name.Span, Value.Span),
             RecordTable.MissingLease => Name.Length == sizeof(long),
+            RecordTable.Settings => IsDeleted || SettingTable.IsRecord(Name.Span, Value.Span),
             _ => false,
         };
 }
@@ -113,4 +123,6 @@ public enum RecordTable
 
     /// <summary>A lease that keys imported from etcd refer to, but that did not exist in etcd.</summary>
     MissingLease = 6,
+
+    Settings = 7,
 }

@@ -14,14 +14,16 @@ internal sealed record BasePart(List<ArchivedVersion> Versions, List<ArchivedRec
     public static BasePart Read(BodyReader fields, ref ItemRevision last, Revision current)
     {
         var part = new BasePart([], []);
-        while (fields.MoveNext())
+        while (fields.MoveNext(lastKnown: ArchivedRecord.SettingsField))
         {
-            if (fields.Field == BaseManifest.RecordField)
+            if (fields.Field is BaseManifest.RecordField or ArchivedRecord.SettingsField)
             {
                 part.Records.Add(ArchivedRecord.Read(fields.Nested));
                 continue;
             }
 
+            if (fields.Field >= BodyReader.FirstNoteField)
+                continue;
             var version =
                 fields.Field == BaseManifest.VersionField
                     ? ArchivedVersion.Read(fields.Nested)

@@ -9,7 +9,7 @@ internal struct BodyReader(string source, ReadOnlyMemory<byte> message)
     /// Readers skip unknown fields from this number on, so a later release may use them for data that a restore does
     /// not need.
     /// </summary>
-    private const int FirstNoteField = 16;
+    public const int FirstNoteField = 16;
 
     private ReadOnlyMemory<byte> _rest = message;
 

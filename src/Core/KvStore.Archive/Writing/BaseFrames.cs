@@ -80,7 +80,7 @@ internal sealed class BaseFrames
     private bool FillPart()
     {
         _body.Clear(2 * _partBytes);
-        while (_table <= RecordTable.MissingLease && CopyTable())
+        while (_table <= RecordTable.Settings && CopyTable())
         {
             _table++;
             _from = null;

@@ -164,6 +164,14 @@ public sealed class SnapshotImage
             file.EndBucket();
         }
 
+        if (!SettingTable.Load(store).IsEmpty)
+        {
+            file.BeginBucket(Name(EtcdFile.Settings));
+            foreach (var _ in Copy(store, StateTables.Settings.ToArray(), file))
+                yield return default;
+            file.EndBucket();
+        }
+
         file.BeginBucket(Name(EtcdFile.Leases));
         foreach (var _ in Copy(store, StateTables.Leases.ToArray(), file))
             yield return default;

@@ -62,6 +62,7 @@ internal sealed class SnapshotImport
         );
         import.CopyNamed(EtcdFile.Roles, StateTables.Roles, StateTables.IsRole, Role.NameFieldNumber);
         import.Copy(EtcdFile.Limits, StateTables.Limits, LimitTable.IsRecord);
+        import.Copy(EtcdFile.Settings, StateTables.Settings, SettingTable.IsRecord);
         import.CopyAuthState();
         import.CopyAlarms();
         var revision = import.FinishCompaction(bump);

@@ -233,10 +233,7 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
 
     private void ReportFacts()
     {
-        var facts = new ClusterFacts(_applier.Cluster.Members, _applier.Alarms, _applier.Auth)
-        {
-            OutOfMemory = _applier.OutOfMemory,
-        };
+        var facts = new ClusterFacts(_applier.Cluster.Members, _applier.Alarms, _applier.Auth);
         if (facts == _facts)
             return;
         _facts = facts;

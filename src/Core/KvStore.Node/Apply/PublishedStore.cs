@@ -88,6 +88,8 @@ internal sealed class PublishedStore(OpenStore store)
         var writer = _current.Mvcc.Writer;
         _applied = new AppliedStatus(applier.Alarms.Alarms, writer.RetainedBytes, applier.Leases.Count)
         {
+            AlarmTable = applier.Alarms,
+            Settings = applier.Settings,
             Counts = _countsOfReplacedStores.Plus(applier.Counts),
             BytesPerSecondMax = _applied.BytesPerSecondMax,
             Index = writer.Memory,

@@ -196,7 +196,7 @@ public sealed class RecoveredData : IDisposable
 
         CopyTable(StateTables.Leases[0], store, onStep);
         CopyTable(StateTables.Orphans[0], store, onStep);
-        // The table of users also holds the roles, the state of authentication and the limits on key prefixes.
+        // The table of users also holds the roles, the state of authentication, the limits and the settings.
         CopyTable(StateTables.Users[0], store, onStep);
         var (scheduled, finished) = StoredRevisions.ReadCompaction(Store);
         StoredRevisions.PutCompaction(_batch, revision > Revision ? revision : scheduled, finished);

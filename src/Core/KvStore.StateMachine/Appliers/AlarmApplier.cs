@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using KvStore.Mvcc;
 using KvStore.Primitives;
 using KvStore.Protocol;
@@ -19,17 +18,12 @@ internal sealed class AlarmApplier
     public AlarmTable Table { get; private set; }
 
     /// <summary>
-    /// The members whose last alarm was raised for lack of memory. Used only for logging, and not stored.
-    /// </summary>
-    public ImmutableHashSet<MemberId> OutOfMemory { get; private set; } = [];
-
-    /// <summary>
     /// Lists, raises or clears alarms. The response has the affected alarms, and none if an alarm to clear was not
-    /// active.
+    /// active. A member's withdrawal gets the alarm back only if it has cleared a client's, which it must raise again.
     /// </summary>
     public EtcdError? Apply(ReadOnlySpan<byte> request, ByteWriter body)
     {
-        if (!TryRead(request, out var action, out var alarm, out var isOfMemory))
+        if (!TryRead(request, out var action, out var alarm, out var origin))
             return EtcdErrors.MalformedRequest;
         switch (action)
         {
@@ -37,12 +31,10 @@ internal sealed class AlarmApplier
                 List(alarm.Kind, body);
                 return null;
             case (int)AlarmRequest.Types.AlarmAction.Activate:
-                if (!Table.Contains(alarm))
-                    OutOfMemory = isOfMemory ? OutOfMemory.Add(alarm.Member) : OutOfMemory.Remove(alarm.Member);
-                Raise(alarm, body);
+                Raise(alarm, origin, body);
                 return null;
             case (int)AlarmRequest.Types.AlarmAction.Deactivate:
-                Lower(alarm, body);
+                Lower(alarm, origin, body);
                 return null;
             default:
                 return EtcdErrors.UnknownMethod;
@@ -69,22 +61,25 @@ internal sealed class AlarmApplier
         }
     }
 
-    private void Raise(Alarm alarm, ByteWriter body)
+    private void Raise(Alarm alarm, AlarmOrigin origin, ByteWriter body)
     {
         if (alarm.Kind == AlarmKind.None)
             return;
-        if (!Table.Contains(alarm))
+        // A client takes over a member's own alarm, but a member never takes over a client's.
+        var isTakenOver = origin == AlarmOrigin.Other && Table.OriginOf(alarm) != AlarmOrigin.Other;
+        if (!Table.Contains(alarm) || isTakenOver)
         {
-            Table = Table.With(alarm);
-            AlarmTable.Put(_writer.Batch, alarm);
+            Table = Table.With(alarm, origin);
+            AlarmTable.Put(_writer.Batch, alarm, origin);
         }
 
         Write(body, alarm);
     }
 
-    private void Lower(Alarm alarm, ByteWriter body)
+    private void Lower(Alarm alarm, AlarmOrigin origin, ByteWriter body)
     {
-        if (Clear(alarm))
+        var withdrawsOwn = origin != AlarmOrigin.Other && Table.OriginOf(alarm) != AlarmOrigin.Other;
+        if (Clear(alarm) && !withdrawsOwn)
             Write(body, alarm);
     }
 
@@ -96,14 +91,14 @@ internal sealed class AlarmApplier
         LengthPrefix.End(body, start);
     }
 
-    private static bool TryRead(ReadOnlySpan<byte> request, out int action, out Alarm alarm, out bool isOfMemory)
+    private static bool TryRead(ReadOnlySpan<byte> request, out int action, out Alarm alarm, out AlarmOrigin origin)
     {
         ulong actionNumber = 0,
             member = 0,
             kind = 0;
         action = 0;
         alarm = default;
-        isOfMemory = false;
+        origin = AlarmOrigin.Other;
         while (!request.IsEmpty)
         {
             if (!Wire.TryReadField(ref request, out var field, out var type, out var number, out _))
@@ -120,7 +115,7 @@ internal sealed class AlarmApplier
                     kind = number;
                     break;
                 case (AlarmRequest.IsOfMemoryFieldNumber, Wire.WireType.Varint):
-                    isOfMemory = number != 0;
+                    origin = number != 0 ? AlarmOrigin.OwnMemory : AlarmOrigin.OwnQuota;
                     break;
                 default:
                     break;

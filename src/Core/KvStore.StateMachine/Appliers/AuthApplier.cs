@@ -68,6 +68,7 @@ internal sealed class AuthApplier
                     ? Table.AccessOf(caller).CheckLeaseWrite(lease, leases)
                     : null;
             case CommandKind.LimitSet or CommandKind.LimitSetWithByteRate or CommandKind.LimitRemove:
+            case CommandKind.SettingChange:
                 return Table.CheckRoot(caller);
             case CommandKind.Authenticate:
                 return null;

@@ -62,7 +62,7 @@ internal static class AuthRecords
         while (scan.MoveNext())
         {
             Check.That(scan.Key.Length >= 2, "a record of the auth table has a kind");
-            if (scan.Key.StartsWith(StateTables.Limits))
+            if (scan.Key.StartsWith(StateTables.Limits) || scan.Key.StartsWith(StateTables.Settings))
                 continue;
             switch (scan.Key[1])
             {

@@ -3,6 +3,7 @@ using KvStore.Grpc.Server;
 using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Memberships;
 using KvStore.Protocol.PrefixLimits;
+using KvStore.Protocol.Settings;
 using static KvStore.Api.AuditRule;
 
 namespace KvStore.Api;
@@ -60,6 +61,8 @@ internal static class AuditedMethods
         new("/kvstore.limits.Limits/LimitSet", Always, LimitSetRequest.Parser),
         new("/kvstore.limits.Limits/LimitRemove", Always, LimitRemoveRequest.Parser),
         new("/kvstore.limits.Limits/LimitList", Never),
+        new("/kvstore.configuration.Configuration/SettingChange", Always, SettingChangeRequest.Parser),
+        new("/kvstore.configuration.Configuration/SettingList", Never),
         new("/v3lockpb.Lock/Lock", NestedCalls),
         new("/v3lockpb.Lock/Unlock", NestedCalls),
         new("/v3electionpb.Election/Campaign", NestedCalls),

@@ -5,6 +5,7 @@ using KvStore.Protocol.Commands;
 using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Memberships;
 using KvStore.Protocol.PrefixLimits;
+using KvStore.Protocol.Settings;
 using KvStore.Protocol.Snapshots;
 using KvStore.StateMachine;
 
@@ -73,6 +74,7 @@ internal static class AuditedRequests
             LeaseRevokeRequest revoke => line.Lease(revoke.ID),
             LimitSetRequest set => line.Limit(set),
             LimitRemoveRequest remove => line.Bytes("prefix", remove.Prefix.Span),
+            SettingChangeRequest change => line.Settings(change),
 
             MemberAddRequest add => line.Urls(add.PeerURLs).Flag("learner", add.IsLearner),
             MemberRemoveRequest remove => line.Id(TargetMember, remove.ID),
@@ -119,6 +121,17 @@ internal static class AuditedRequests
         if (set.HasWritesPerSecond)
             line.Number("writes_per_second", set.WritesPerSecond);
         return set.HasBytesPerSecond ? line.Number("bytes_per_second", set.BytesPerSecond) : line;
+    }
+
+    private static AuditLine Settings(this AuditLine line, SettingChangeRequest change)
+    {
+        if (change.Values is { HasQuotaBytes: true } values)
+            line.Number("quota_bytes", values.QuotaBytes);
+        if (change.Values?.AutoCompaction is { } retention)
+            line.Number("retention_ms", retention.Milliseconds).Number("retention_revisions", retention.Revisions);
+        return line.Flag("removes_quota", change.RemovesQuota)
+            .Flag("removes_auto_compaction", change.RemovesAutoCompaction)
+            .Flag("force", change.Force);
     }
 
     private static AuditLine Steps(this AuditLine line, MembershipCommand change)

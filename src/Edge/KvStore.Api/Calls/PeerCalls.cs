@@ -18,6 +18,7 @@ public sealed class PeerCalls
     private readonly ClusterProgress _progress;
     private readonly NonVoterGuard _guard;
     private readonly FittingSnapshots _snapshots;
+    private readonly MemberCapacities _capacities;
 
     internal PeerCalls(
         LeaderCalls leader,
@@ -26,7 +27,8 @@ public sealed class PeerCalls
         PromotionCalls promotion,
         ClusterProgress progress,
         NonVoterGuard guard,
-        FittingSnapshots snapshots
+        FittingSnapshots snapshots,
+        MemberCapacities capacities
     )
     {
         _leader = leader;
@@ -36,6 +38,7 @@ public sealed class PeerCalls
         _progress = progress;
         _guard = guard;
         _snapshots = snapshots;
+        _capacities = capacities;
     }
 
     public static IReadOnlyList<string> Methods { get; } =
@@ -53,6 +56,7 @@ public sealed class PeerCalls
         StateAnswers.DigestMethod,
         NonVoterGuard.DiffersMethod,
         FittingSnapshots.Method,
+        MemberCapacities.Method,
     ];
 
     /// <summary>
@@ -84,6 +88,7 @@ public sealed class PeerCalls
                 .ConfigureAwait(false),
             NonVoterGuard.DiffersMethod => _guard.AnswerDiffers(),
             FittingSnapshots.Method => _snapshots.Answer(FittingSnapshotRequest.Parser.ParseFrom(request.Span)),
+            MemberCapacities.Method => await _capacities.AnswerAsync().ConfigureAwait(false),
             LimitService.SupportMethod or LimitService.ByteRateSupportMethod => new Reply(),
             _ => throw new GrpcException(StatusCode.Unimplemented, $"unknown peer call {method}"),
         };

@@ -9,35 +9,67 @@ using Microsoft.Extensions.Logging;
 namespace KvStore.Api;
 
 /// <summary>
-/// Runs automatic compactions (--auto-compaction-retention). The leader proposes each as an ordinary compaction, which
+/// Runs automatic compactions with the retention in force. The leader proposes each as an ordinary compaction, which
 /// all members apply.
 /// </summary>
-public sealed class AutoCompaction(IKvNode node, NodeCalls calls, ApiOptions options)
+public sealed class AutoCompaction(IKvNode node, NodeCalls calls, SettingsInForce settings, ApiOptions options)
 {
     private readonly long _created = options.Time.GetTimestamp();
+    private CompactionRetention _retention;
     private CompactionSchedule? _schedule;
 
+    private TimeSpan Now => options.Time.GetElapsedTime(_created);
+
     /// <summary>A run after a failure continues the schedule, or it would first wait for a whole period.</summary>
-    public async Task RunAsync(Func<TimeSpan, CompactionSchedule> begin, CancellationToken stopping)
+    public async Task RunAsync(CancellationToken stopping)
     {
-        var isFirstRun = _schedule is null;
-        var schedule = _schedule ??= begin(TimeSpan.Zero);
-        using var timer = new PeriodicTimer(schedule.Interval, options.Time);
         try
         {
-            // Gives the schedule its first sample of the revision.
-            if (isFirstRun)
-                schedule.Due(TimeSpan.Zero, Current(), isLeader: false);
-            while (await timer.WaitForNextTickAsync(stopping).ConfigureAwait(false))
+            while (true)
             {
-                var now = options.Time.GetElapsedTime(_created);
-                if (schedule.Due(now, Current(), node.Status.IsLeader) is { } revision)
-                    await CompactAsync(schedule, revision, now).WaitAsync(stopping).ConfigureAwait(false);
+                var span = settings.Span;
+                var change = span.End.Task;
+                if (span.Retention != _retention)
+                    Begin(span.Retention);
+                if (_schedule is { } schedule)
+                    await FollowAsync(schedule, change, stopping).ConfigureAwait(false);
+                else
+                    await change.WaitAsync(stopping).ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
         {
             // The server is stopping.
+        }
+    }
+
+    private void Begin(CompactionRetention retention)
+    {
+        _retention = retention;
+        _schedule =
+            retention.Revisions > 0 ? CompactionSchedule.ByRevision(retention.Revisions)
+            : retention.Time > TimeSpan.Zero ? CompactionSchedule.ByTime(retention.Time, Now)
+            : null;
+        // Gives the schedule its first sample of the revision.
+        _schedule?.Due(Now, Current(), isLeader: false);
+    }
+
+    /// <summary>Follows the schedule until the retention changes.</summary>
+    private async Task FollowAsync(CompactionSchedule schedule, Task change, CancellationToken stopping)
+    {
+        using var timer = new PeriodicTimer(schedule.Interval, options.Time);
+        while (true)
+        {
+            await Task.WhenAny(change, timer.WaitForNextTickAsync(stopping).AsTask()).ConfigureAwait(false);
+            stopping.ThrowIfCancellationRequested();
+            if (change.IsCompleted)
+                return;
+            // The signal comes up to a tick late, and a retention that has ended must remove nothing more.
+            if (settings.Retention != _retention)
+                continue;
+            var now = Now;
+            if (schedule.Due(now, Current(), node.Status.IsLeader) is { } revision)
+                await CompactAsync(schedule, revision, now).WaitAsync(stopping).ConfigureAwait(false);
         }
     }
 

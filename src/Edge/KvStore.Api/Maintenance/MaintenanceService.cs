@@ -16,6 +16,7 @@ internal sealed class MaintenanceService(
     IKvNode node,
     NodeCalls calls,
     QuotaGuard quota,
+    SettingsInForce settings,
     WriteObstacles obstacles,
     ResponseHeaders headers,
     ServiceMeasures measures,
@@ -61,6 +62,7 @@ internal sealed class MaintenanceService(
         response.Conditions = request.WithConditions ? conditions : null;
         response.Machine = request.WithConditions ? options.Machine : "";
         response.HadArchive = request.WithConditions && options.HadArchive;
+        response.EffectiveSettings = request.WithConditions ? settings.ToMessage() : null;
         // The settings name the archive's place and the files with keys, which are no business of applications.
         if (request.WithConditions && caller.CheckRoot() is null)
             response.SharedSettings.Add(options.SharedSettings);
@@ -129,6 +131,8 @@ internal sealed class MaintenanceService(
         RequestValidator.CheckAlarmAction((int)request.Action).ThrowIfRefused();
         if (!isRaised)
             RequestValidator.CheckAlarmKind((int)request.Alarm).ThrowIfRefused();
+        // This field marks an alarm as a member's own, which that member would withdraw.
+        request.ClearIsOfMemory();
         var reply = (
             await calls.ProposeAsync(call, CommandKind.Alarm, request.ToByteArray()).ConfigureAwait(false)
         ).OrThrow();

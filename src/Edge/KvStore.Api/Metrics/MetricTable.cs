@@ -157,6 +157,9 @@ public static class MetricTable
     public static readonly Metric PeerLogDiverged = Add("kvstore_peer_log_diverged", Gauge, "Whether a member's log contradicted this member's when the two last met. A restart of this member resets it. Label: `Remote`.");
     public static readonly Metric RivalRevision = Add("kvstore_rival_revision", Gauge, "The revision of a member that runs in another cluster with the same past, as after a recovery; 0 if unknown. Label: `Remote`.");
     public static readonly Metric RivalHasLeader = Add("kvstore_rival_has_leader", Gauge, "Whether a member in another cluster with the same past has a leader. Label: `Remote`.");
+    public static readonly Metric QuotaUsedBytes = Add("kvstore_quota_used_bytes", Gauge, "What takes the quota. Label: `part`, which is `live_keys`, `old_versions` or `leases`. The split between the first two is an estimate.");
+    public static readonly Metric AutoCompactionRetentionSeconds = Add("kvstore_auto_compaction_retention_seconds", Gauge, "The time for which automatic compaction keeps old versions, or 0. The cluster's value wins over the member's flag.");
+    public static readonly Metric AutoCompactionRetentionRevisions = Add("kvstore_auto_compaction_retention_revisions", Gauge, "The number of revisions that automatic compaction keeps, or 0.");
     public static readonly Metric MemoryBudgetBytes = Add("kvstore_memory_budget_bytes", Gauge, "The memory that this member keeps to: from its container, --memory-bytes, or the machine.");
     public static readonly Metric MemoryKeysRatio = Add("kvstore_memory_keys_ratio", Gauge, "Memory of keys, versions and leases, as a part of their limit. Above 1, the NOSPACE alarm is raised.");
     public static readonly Metric MemoryClientsRatio = Add("kvstore_memory_clients_ratio", Gauge, "Memory of connections and their calls, as a part of their limit. From 1 on, calls are refused.");
@@ -174,6 +177,7 @@ public static class MetricTable
     public static readonly Metric JobFailuresTotal = Add("kvstore_job_failures_total", Counter, "Failures of background jobs, by their `name`. A job that fails starts again.");
     public static readonly Metric BuildInfo = Add("kvstore_build_info", Gauge, "Always 1; the label `release` is the release of KvStore.");
     public static readonly Metric CertificateExpirationTimestampSeconds = Add("kvstore_certificate_expiration_timestamp_seconds", Gauge, "Unix time at which the first certificate of a certificate or CA file expires. Label: `file`.");
+    public static readonly Metric ClientCertificateExpirationTimestampSeconds = Add("kvstore_client_certificate_expiration_timestamp_seconds", Gauge, "Unix time at which a client's certificate expires, if that is within 30 days and the client was connected in the last hour. Label: `client`, its common name.");
     public static readonly Metric LimitMax = Add("kvstore_limit_max", Gauge, "Keys, bytes, writes per second or bytes per second that the limit of a prefix allows. Labels: `prefix`, and `limit` with keys, bytes, writes_per_second or bytes_per_second.");
     public static readonly Metric LimitUsed = Add("kvstore_limit_used", Gauge, "Keys or bytes that a limited prefix holds. Labels: `prefix`, `limit`.");
     public static readonly Metric LimitRefusedTotal = Add("kvstore_limit_refused_total", Counter, "Calls to this member that the limit of a prefix has refused. Labels: `prefix`, `limit`.");

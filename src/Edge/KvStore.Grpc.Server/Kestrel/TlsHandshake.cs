@@ -66,6 +66,7 @@ internal sealed class TlsHandshake
             return;
         }
 
+        using var accepted = ssl.RemoteCertificate is X509Certificate2 leaf ? _tls.OnAccepted?.Invoke(leaf) : null;
         var session = new TlsSession(ssl);
         connection.Features.Set<ITlsConnectionFeature>(session);
         connection.Features.Set<ITlsApplicationProtocolFeature>(session);

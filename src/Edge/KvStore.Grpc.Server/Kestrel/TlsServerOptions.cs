@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
+using System.Security.Cryptography.X509Certificates;
 
 namespace KvStore.Grpc.Server;
 
@@ -53,6 +54,12 @@ public sealed record TlsServerOptions
     /// may be empty. Any thread; must not throw.
     /// </summary>
     public Action<EndPoint?, string, string>? OnRejected { get; init; }
+
+    /// <summary>
+    /// Called for every accepted connection that has a certificate. The result is disposed when the connection ends.
+    /// Any thread; must not throw.
+    /// </summary>
+    public Func<X509Certificate2, IDisposable?>? OnAccepted { get; init; }
 
     /// <summary>Called when changed files were read and are in use. Any thread; must not throw.</summary>
     internal Action<TlsMaterial>? OnReplaced { get; init; }

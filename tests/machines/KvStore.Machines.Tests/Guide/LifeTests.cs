@@ -145,8 +145,12 @@ public sealed class LifeTests(Releases releases)
         await room.FailAsync("systemctl restart kvstore", on: 2);
         await room.RunBlockAsync("configure-undo", on: 2);
 
+        (await room.RunBlockAsync("raise-quota", "QUOTA=100MB")).Should().Contain("100 MB (set for the cluster)");
+        (await room.RunBlockAsync("auto-compaction")).Should().Contain("1h0m0s (set for the cluster)");
+        await room.ShellAsync("kvctl setting remove quota auto-compaction");
+
         await room.RunBlockAsync("log-rotation", on: 3);
-        await room.RunBlockAsync("auto-compaction", on: 3);
+        await room.ShellAsync("systemctl restart kvstore", on: 3);
         await room.UntilAsync(
             "[ $(grep -c 'ready to serve client requests' /var/log/kvstore/kvstore.log) = 2 ]",
             on: 3

@@ -131,6 +131,9 @@ internal sealed class ArchiveLogCommand(Invocation call, bool isJson, List<ByteS
                     json["prefix"] = Convert.ToBase64String(record.Name.Span)
                 );
                 break;
+            case RecordTable.Settings:
+                Print(change, $"SETTINGS-{act}", "", static _ => { });
+                break;
             // Each user or role change also writes the auth record, to raise the auth revision. Written alone, it means
             // that authentication was turned on or off.
             case RecordTable.Auth when change.Records.Count == 1:

@@ -37,6 +37,7 @@ internal sealed record Ailment(string Name)
     public static readonly Ailment KeyMemoryLow = new(nameof(KeyMemoryLow));
     public static readonly Ailment SpaceRunsOut = new(nameof(SpaceRunsOut));
     public static readonly Ailment CertificateExpires = new(nameof(CertificateExpires));
+    public static readonly Ailment ClientCertificateExpires = new(nameof(ClientCertificateExpires));
     public static readonly Ailment ArchiveBehind = new(nameof(ArchiveBehind));
     public static readonly Ailment ArchiveHasGap = new(nameof(ArchiveHasGap));
     public static readonly Ailment ArchiveStopped = new(nameof(ArchiveStopped));
@@ -89,6 +90,7 @@ internal sealed record Ailment(string Name)
         KeyMemoryLow,
         SpaceRunsOut,
         CertificateExpires,
+        ClientCertificateExpires,
         ArchiveBehind,
         ArchiveHasGap,
         ArchiveStopped,

@@ -93,7 +93,7 @@ internal static class Doctor
             .MaxBy(static followers => (followers.Count(static reading => reading.HasRead), followers.Count()));
         var fullest = cluster
             .Readings.Where(static reading => reading.SizeBytes is not null)
-            .MaxBy(static reading => reading.SizeBytes / reading.QuotaBytes ?? 0);
+            .MaxBy(static reading => reading.QuotaUsedBytes / reading.QuotaBytes ?? 0);
         static string Counted(int count, string noun) => count == 1 ? $"1 {noun}" : $"{count} {noun}s";
         var all = cluster.Members.Count;
         var learners = cluster.Members.Count(static member => member.Member.IsLearner);

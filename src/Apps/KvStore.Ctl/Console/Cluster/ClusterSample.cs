@@ -33,6 +33,7 @@ internal sealed record ClusterSample(
             ["leader"] = Leader,
             ["revision"] = Revision,
             ["error"] = Error,
+            ["hasArchiveProblem"] = ArchiveVerdict.HasProblem(ArchiveVerdict.StatusOf(Statuses)),
             ["members"] = PageJson.List(Members, Describe),
             ["alarms"] = PageJson.List(Alarms, static alarm => new JsonObject
             {
@@ -99,6 +100,9 @@ internal sealed record ClusterSample(
             ["size"] = status.DbSize,
             ["sizeInUse"] = status.DbSizeInUse,
             ["quota"] = status.DbSizeQuota,
+            ["autoCompaction"] = status.EffectiveSettings is { } settings
+                ? SettingText.AutoCompactionOf(settings)
+                : null,
             ["archive"] = status.Archive is { } archive ? DescribeArchive(archive) : null,
         };
 

@@ -1,7 +1,7 @@
 // The frame around the pages: header, navigation, theme and shortcuts.
 import { accessView } from './access-view.js';
 import { poll, signIn, turns } from './api.js';
-import { health, updateCluster } from './cluster-state.js';
+import { updateCluster } from './cluster-state.js';
 import { clusterView } from './cluster-view.js';
 import { fill, h, refresh } from './dom.js';
 import { keysView } from './keys-view.js';
@@ -11,6 +11,7 @@ import { maintenanceView } from './maintenance-view.js';
 import { href, route } from './route.js';
 import { name } from './text.js';
 import { topView } from './top-view.js';
+import { health } from './verdict.js';
 import { watchView } from './watch-view.js';
 import { badge, failure, notice, row, select } from './widgets.js';
 

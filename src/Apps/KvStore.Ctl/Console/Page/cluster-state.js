@@ -26,11 +26,3 @@ export function followCluster(signal, render) {
 
 /** @param {Cluster} cluster @param {Int64} id */
 export const memberName = (cluster, id) => cluster.members.find(member => member.id === id)?.name || id;
-
-/** @param {Cluster} cluster @returns {[import('./widgets.js').Tone, string]} */
-export function health({ members, leader, alarms }) {
-    if (!members.some(member => member.status)) return members.some(member => member.isDenied) ? ['plain', 'Status needs root'] : ['bad', 'Unreachable'];
-    if (!leader) return ['bad', 'No leader'];
-    if (alarms.length > 0) return ['bad', 'Alarm'];
-    return members.every(member => member.health === 'healthy') ? ['good', 'Healthy'] : ['warn', 'Degraded'];
-}

@@ -89,13 +89,14 @@ function archiveTile(cluster) {
 /** @param {Cluster} cluster @param {number | undefined} rate */
 function tiles(cluster, rate) {
     const statuses = cluster.members.flatMap(member => member.status ?? []), largest = statuses.toSorted((a, b) => b.size - a.size).at(0);
-    const voters = cluster.members.filter(member => !member.isLearner).length, term = cluster.members.find(({ id }) => id === cluster.leader)?.status?.term;
+    const voters = cluster.members.filter(member => !member.isLearner).length, leader = cluster.members.find(({ id }) => id === cluster.leader)?.status, term = leader?.term;
     return h('div', { class: 'tiles' },
         tile('Members that answer', `${cluster.members.filter(member => member.status || member.isDenied).length} of ${cluster.members.length}`, `a majority is ${Math.floor(voters / 2) + 1}`),
         tile('Leader', cluster.leader ? name(memberName(cluster, cluster.leader)) : '–', term && `term ${term}`),
         tile('Revision', cluster.revision ?? '–', rate !== undefined && `${number(rate)} per second`),
         tile('Size', largest ? size(largest.size) : '–',
             largest && (largest.quota > 0 ? `${number(100 * largest.size / largest.quota)} % of ${size(largest.quota)}` : `${size(largest.sizeInUse)} in use`)),
+        leader?.autoCompaction ? tile('Auto-compaction', leader.autoCompaction.replace('keeps ', ''), leader.autoCompaction === 'off' ? 'all versions are kept' : 'of history is kept') : undefined,
         archiveTile(cluster));
 }
 

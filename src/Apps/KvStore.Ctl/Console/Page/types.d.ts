@@ -15,7 +15,7 @@ interface Paged<Row> { total: number; pageSize: number; rows: Row[] }
 
 interface ArchiveStatus { isWriter: boolean; lagSeconds: number; problem: string; gaps: number }
 interface MemberStatus {
-    version: string; term: Int64; applied: Int64; behind: number; size: number; sizeInUse: number; quota: number;
+    version: string; term: Int64; applied: Int64; behind: number; size: number; sizeInUse: number; quota: number; autoCompaction: string | null;
     archive: ArchiveStatus | null; placement: { zone: string; priority: number } | null;
     /** These come from the member's metrics, a sample later. */
     release: string | null; reportsCalls: boolean | null; reportsSyncs: boolean | null;
@@ -29,7 +29,7 @@ interface Durations { mean: number; p99: number }
 interface MemberSample { size: number; behind: number; readMillis: number | null; callMillis: Durations | null; syncMillis: Durations | null }
 interface Sample { number: number; time: number; leader: Int64 | null; revision: Int64 | null; members: Record<Int64, MemberSample | undefined> }
 interface Alarm { member: Int64; alarm: string }
-interface Cluster { leader: Int64 | null; revision: Int64 | null; error: string | null; members: Member[]; alarms: Alarm[]; samples: Sample[] }
+interface Cluster { leader: Int64 | null; revision: Int64 | null; error: string | null; hasArchiveProblem: boolean; members: Member[]; alarms: Alarm[]; samples: Sample[] }
 
 interface Finding { severity: 'notice' | 'warning' | 'critical'; name: string; text: string; advice: string; page: string }
 /** A `max` or a rate of 0 is unlimited. */

@@ -21,7 +21,7 @@ internal static class HealthChecks
 
     private const double MemoryRatioMax = 0.85;
     private const double DescriptorsRatioMax = 0.8;
-    private const int ArchiveLagSecondsMax = 30;
+    private const int ArchiveLagSecondsMax = ArchiveVerdict.LagSecondsMax;
 
     /// <summary>
     /// An archive problem is reported only if the archive lags by more than this. A failed upload is retried within
@@ -66,7 +66,7 @@ internal static class HealthChecks
                 && alarm.Member != 0
                 && cluster.Members.All(member => member.Member.ID != alarm.Member)
                     ? Gone
-                    : $"{HowToMakeRoom(cluster)} Then run `kvctl alarm disarm`."
+                    : $"{HowToMakeRoom(cluster)} {cluster.Advice.EndNoSpace}"
             ),
             _ => new Symptom(
                 Ailment.AlarmRaised,
@@ -109,7 +109,7 @@ internal static class HealthChecks
     private static string HowToMakeRoom(ExaminedCluster cluster) =>
         cluster.Readings.Any(static reading => KeyMemory(reading) >= 1)
             ? FreeKeyMemory(cluster)
-            : cluster.Advice.MakeRoom;
+            : SpaceChecks.HowToMakeRoom(cluster);
 
     /// <summary>
     /// The fraction of the memory allowed for keys that a member uses. Without metrics it is 0 or 1, because the status

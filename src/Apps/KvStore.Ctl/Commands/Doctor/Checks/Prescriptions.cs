@@ -20,6 +20,15 @@ internal sealed partial class Prescriptions
     /// </summary>
     private readonly string? _namespace;
 
+    /// <summary>
+    /// Whether `kvctl cluster create` may have made the cluster. Its files can be installed anywhere, but it always
+    /// gives the members TLS.
+    /// </summary>
+    private readonly bool _mayHaveFolder;
+
+    /// <summary>Whether `kvctl setting` works: all members that answer have it.</summary>
+    private readonly bool _hasClusterSettings;
+
     public Prescriptions(ExaminedCluster cluster)
     {
         var pod = cluster
@@ -37,6 +46,11 @@ internal sealed partial class Prescriptions
             : files.Any(static file => file?.StartsWith("/etc/kvstore/certs/", StringComparison.Ordinal) == true)
                 ? Installation.Package
             : Installation.ByHand;
+        var peerUrls = cluster.Members.SelectMany(static member => member.Member.PeerURLs);
+        var hasTls = peerUrls.Any(static url => EndpointName.OfMember(url).IsTls);
+        _mayHaveFolder = _installation == Installation.Package || (_installation == Installation.ByHand && hasTls);
+        _hasClusterSettings =
+            cluster.Statuses.Any() && cluster.Statuses.All(static status => status.EffectiveSettings is not null);
     }
 
     private enum Installation
@@ -74,7 +88,7 @@ internal sealed partial class Prescriptions
         _installation switch
         {
             Installation.Chart => $"Run `{_script} scale COUNT` with an odd number.",
-            Installation.Package =>
+            _ when _mayHaveFolder =>
                 "Add one with `kvctl cluster add NAME=HOST`, or remove one with `kvctl cluster remove NAME`. "
                     + "Without the cluster's folder, use `kvctl member add` or `kvctl member remove`.",
             _ => "Add one with `kvctl member add NAME --peer-urls URL`, or remove one with `kvctl member remove ID`.",
@@ -95,7 +109,18 @@ internal sealed partial class Prescriptions
                 "Run `kvctl cert renew` (for a CA: `kvctl cert new-ca trust`), or ask your own CA. Give clients their new files, and run "
                     + "`kvctl member install NAME.member` on each member; it needs no restart.",
             _ =>
-                "Put a new certificate and its key in the place of the old files; with kubeadm, `kubeadm certs renew` does that. Members read them at the next connection.",
+                $"Put a new certificate and its key in the place of the old files. {Renewers} Members read them at the next connection.",
+        };
+
+    public string RenewClientCertificate =>
+        IsChart ? RenewCertificates : $"Give the client a new certificate, and let it connect again. {Renewers}";
+
+    private string Renewers =>
+        _installation switch
+        {
+            Installation.Package => "Run `kvctl cert renew` (for a CA: `kvctl cert new-ca trust`), or ask your own CA.",
+            Installation.Etcd => "With kubeadm, `kubeadm certs renew` makes them.",
+            _ => "With the cluster's folder, `kvctl cert renew` makes them; with kubeadm, `kubeadm certs renew`.",
         };
 
     public string MendCertificate =>
@@ -114,9 +139,19 @@ internal sealed partial class Prescriptions
     public string MakeRoom =>
         $"Remove old versions with `kvctl compaction REVISION --physical`{(_installation == Installation.Etcd ? " and `kvctl defrag --cluster`" : "")}. If that is not enough, delete keys and repeat it, or {RaiseQuota}";
 
-    public string RaiseQuota => Set("--quota-backend-bytes", "BYTES");
+    public string RaiseQuota =>
+        _hasClusterSettings ? "run `kvctl setting set --quota SIZE`." : Set("--quota-backend-bytes", "BYTES");
 
-    public string CompactHourly => Set("--auto-compaction-retention", "1h");
+    public string CompactHourly =>
+        _hasClusterSettings
+            ? "run `kvctl setting set --auto-compaction 1h`."
+            : Set("--auto-compaction-retention", "1h");
+
+    /// <summary>The last step after making room.</summary>
+    public string EndNoSpace =>
+        _hasClusterSettings
+            ? "An alarm that a member has raised itself ends after a minute with room. `kvctl alarm disarm` ends any alarm at once."
+            : "Then run `kvctl alarm disarm`.";
 
     public string StartArchive => Set("--archive-url", "URL");
 
@@ -136,7 +171,7 @@ internal sealed partial class Prescriptions
 
     /// <summary>Advice for a member that has never started. Only the cluster's folder knows its name.</summary>
     public string TakeOut(Member member) =>
-        _installation == Installation.Package
+        _mayHaveFolder
             ? $"take it out with `kvctl cluster remove NAME`. Without the cluster's folder, use `kvctl member remove {member.ID:x}`."
             : $"take it out with `kvctl member remove {member.ID:x}`.";
 
@@ -145,9 +180,9 @@ internal sealed partial class Prescriptions
         _installation switch
         {
             Installation.Chart => $"run `{_script} rejoin {Word(member.Name, "POD")}`.",
-            Installation.Package when !member.IsLearner =>
+            _ when _mayHaveFolder && !member.IsLearner =>
                 $"run `kvctl cluster add NEW=HOST --replace {Word(member.Name, "OLD")}`. Without the cluster's folder, {AddAgain(member)}",
-            Installation.Package => Rejoin(member),
+            _ when _mayHaveFolder => Rejoin(member),
             _ => AddAgain(member),
         };
 
@@ -157,7 +192,7 @@ internal sealed partial class Prescriptions
         {
             Installation.Chart =>
                 $"run `kubectl -n {_namespace} delete pod/{Word(member.Name, "POD")} persistentvolumeclaim/data-{Word(member.Name, "POD")}`, and {Replace(member)}",
-            Installation.Package =>
+            _ when _mayHaveFolder =>
                 $"run `kvctl cluster remove {Word(member.Name, "NAME")}`, and follow operate/members.md#on-the-same-machine in the manual. "
                     + (member.IsReadReplica ? "Add it with `kvctl cluster add NAME=HOST --read-replica`. " : "")
                     + $"Without the cluster's folder, {AddAgain(member)}",

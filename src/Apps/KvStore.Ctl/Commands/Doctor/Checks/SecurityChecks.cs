@@ -8,11 +8,19 @@ internal static class SecurityChecks
 {
     public const string Expirations = "kvstore_certificate_expiration_timestamp_seconds";
 
+    public const string ClientExpirations = "kvstore_client_certificate_expiration_timestamp_seconds";
+
     /// <summary>Warn this long before a certificate expires, as the alert CertificateExpires does.</summary>
     private static readonly TimeSpan _warnBefore = TimeSpan.FromDays(30);
 
     public static IEnumerable<Symptom> Of(ExaminedCluster cluster) =>
-        [.. OfCertificates(cluster), .. OfUrls(cluster), .. OfUsers(cluster), .. OfTokens(cluster)];
+        [
+            .. OfCertificates(cluster),
+            .. OfClients(cluster),
+            .. OfUrls(cluster),
+            .. OfUsers(cluster),
+            .. OfTokens(cluster),
+        ];
 
     private static IEnumerable<Symptom> OfCertificates(ExaminedCluster cluster)
     {
@@ -36,9 +44,26 @@ internal static class SecurityChecks
                 left > 0 ? Severity.Warning : Severity.Critical,
                 certificate.Member,
                 certificate.What + (left > 0 ? $" expires in {Time(left)}." : $" expired {Time(-left)} ago."),
-                cluster.Advice.RenewCertificates
+                certificate.Member is null ? cluster.Advice.RenewClientCertificate : cluster.Advice.RenewCertificates
             );
     }
+
+    /// <summary>The clients that the members have seen. kvctl's own certificate has its finding already.</summary>
+    private static IEnumerable<Symptom> OfClients(ExaminedCluster cluster) =>
+        from reading in cluster.Readings
+        from sample in reading.Metrics?.All(ClientExpirations) ?? []
+        where cluster.OwnCertificates.All(own => own.Expires.ToUnixTimeSeconds() != sample.Value)
+        group sample.Value by sample.Label("client") into ends
+        let left = ends.Min() - cluster.Now.ToUnixTimeSeconds()
+        orderby left
+        select new Symptom(
+            Ailment.ClientCertificateExpires,
+            Severity.Warning,
+            Member: null,
+            $"The client \"{ends.Key}\" has connected with a certificate that "
+                + (left > 0 ? $"expires in {Time(left)}." : $"expired {Time(-left)} ago."),
+            cluster.Advice.RenewClientCertificate
+        );
 
     /// <summary>
     /// A member's certificates and their expiry. KvStore's metrics list all; for other servers, only the client port's

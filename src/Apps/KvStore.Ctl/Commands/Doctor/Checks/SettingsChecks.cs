@@ -25,7 +25,9 @@ internal static class SettingsChecks
     {
         var reports = Compared(cluster)
             .Select(reading => SettingsReport.Of(cluster.NameOf(reading), reading.Status!, reading.QuotaSetting));
-        var differing = ComparedSetting.Of(reports).FindAll(static setting => setting.Differs);
+        var differing = ComparedSetting
+            .Of(reports)
+            .FindAll(setting => setting.Differs && !IsOverridden(cluster, setting.Variable));
         if (differing.Count == 0)
             return null;
         return new(
@@ -36,6 +38,18 @@ internal static class SettingsChecks
             cluster.Advice.AlignSettings
         );
     }
+
+    /// <summary>Whether a setting of the cluster wins over this variable.</summary>
+    private static bool IsOverridden(ExaminedCluster cluster, string variable) =>
+        cluster.Statuses.Any(status =>
+            variable switch
+            {
+                SettingsReport.QuotaVariable => status.EffectiveSettings is { IsQuotaOfCluster: true },
+                SettingsReport.ModeVariable or SettingsReport.RetentionVariable => status.EffectiveSettings
+                    is { IsAutoCompactionOfCluster: true },
+                _ => false,
+            }
+        );
 
     /// <summary>
     /// A cluster does not record that it should have an archive. Only kvctl's own environment says so, or a member that

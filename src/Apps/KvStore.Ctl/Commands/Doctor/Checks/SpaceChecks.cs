@@ -1,9 +1,12 @@
+using KvStore.StateMachine;
 using static KvStore.Ctl.Amounts;
 
 namespace KvStore.Ctl;
 
 internal static class SpaceChecks
 {
+    public const string QuotaUse = "kvstore_quota_used_bytes";
+
     /// <summary>Quota use above this is reported, as in the alert SpaceLow.</summary>
     private const double FillMax = 0.85;
 
@@ -39,9 +42,30 @@ internal static class SpaceChecks
     }
 
     public static string Use(MemberReading reading) =>
-        Bytes(reading.SizeBytes ?? 0) + (reading.QuotaBytes is { } quota ? $" of {Bytes(quota)}" : " of data");
+        Bytes(reading.QuotaUsedBytes ?? 0) + (reading.QuotaBytes is { } quota ? $" of {Bytes(quota)}" : " of data");
 
-    private static double Fill(MemberReading reading) => reading.SizeBytes / reading.QuotaBytes ?? 0;
+    /// <summary>The advice for a quota that is full or nearly so, by what takes most of it.</summary>
+    public static string HowToMakeRoom(ExaminedCluster cluster)
+    {
+        var advice = cluster.Advice;
+        var fullest = cluster.Readings.MaxBy(Fill);
+        if (fullest is { Status.Conditions: not null } && Fill(fullest) is > 0 and <= AlarmWithdrawal.FillMax)
+            return $"The quota has room ({Use(fullest)}).";
+        if (fullest?.Metrics?.All(QuotaUse).MaxBy(static part => part.Value) is not { } largest)
+            return advice.MakeRoom;
+        var taken = Bytes(largest.Value);
+        return largest.Label("part") switch
+        {
+            "old_versions" =>
+                $"Old versions take {taken}. Remove them with `kvctl compaction REVISION --physical`, or {advice.RaiseQuota}",
+            "leases" =>
+                $"Leases take {taken}. Stop the client that leaks them, and revoke those of `kvctl lease list` that nobody needs, or {advice.RaiseQuota}",
+            _ =>
+                $"Live keys take {taken}, and `kvctl top --sort bytes` shows where. Delete some and run `kvctl compaction REVISION --physical`, or {advice.RaiseQuota}",
+        };
+    }
+
+    private static double Fill(MemberReading reading) => reading.QuotaUsedBytes / reading.QuotaBytes ?? 0;
 
     private static Symptom? OfFill(ExaminedCluster cluster, MemberReading reading)
     {
@@ -50,7 +74,7 @@ internal static class SpaceChecks
         var text = $"{Percent(Fill(reading))} of the quota is used ({Use(reading)}).{forecast}";
         if (Fill(reading) > FillMax)
         {
-            var unused = reading.SizeBytes - reading.UsedBytes ?? 0;
+            var unused = reading.QuotaUsedBytes - reading.UsedBytes ?? 0;
             return new(
                 Ailment.SpaceLow,
                 Severity.Critical,
@@ -58,7 +82,7 @@ internal static class SpaceChecks
                 text,
                 unused > reading.SizeBytes / 4
                     ? $"Run `kvctl defrag --cluster`, which takes one member at a time: that frees {Bytes(unused)}."
-                    : cluster.Advice.MakeRoom
+                    : HowToMakeRoom(cluster)
             );
         }
 
@@ -128,6 +152,8 @@ internal static class SpaceChecks
     /// <summary>Null if the member does not report its settings.</summary>
     private static bool? CompactsByItself(MemberReading reading)
     {
+        if (reading.Status?.EffectiveSettings is { } settings)
+            return settings.AutoCompaction is { Milliseconds: > 0 } or { Revisions: > 0 };
         var retention = reading.Status?.SharedSettings.FirstOrDefault(static setting =>
             setting.Variable == SettingsReport.RetentionVariable
         );

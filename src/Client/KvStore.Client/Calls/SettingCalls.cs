@@ -1,0 +1,18 @@
+using KvStore.Protocol.Settings;
+
+namespace KvStore.Client;
+
+/// <summary>
+/// Changes and lists the settings of the cluster, for kvctl. The calls need the role root. etcd and 0.2.2174 answer
+/// Unimplemented.
+/// </summary>
+internal sealed class SettingCalls(CallSender sender)
+{
+    private const string Service = "/kvstore.configuration.Configuration/";
+
+    public Task<SettingsResponse> ChangeAsync(SettingChangeRequest request, CancellationToken cancellationToken) =>
+        sender.WriteAsync(Service + "SettingChange", request, SettingsResponse.Parser, cancellationToken);
+
+    public Task<SettingsResponse> ListAsync(CancellationToken cancellationToken) =>
+        sender.ReadAsync(Service + "SettingList", new SettingListRequest(), SettingsResponse.Parser, cancellationToken);
+}

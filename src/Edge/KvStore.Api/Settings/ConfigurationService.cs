@@ -1,0 +1,80 @@
+using Google.Protobuf;
+using Grpc.Core;
+using KvStore.Grpc.Server;
+using KvStore.Node;
+using KvStore.Platform;
+using KvStore.Protocol.Settings;
+using KvStore.StateMachine;
+
+namespace KvStore.Api;
+
+/// <summary>The Configuration service, which etcd does not have (ADR 0085).</summary>
+internal sealed class ConfigurationService(
+    IKvNode node,
+    NodeCalls calls,
+    IPeerCalls peers,
+    MemberCapacities capacities,
+    SettingsInForce settings,
+    ResponseHeaders headers
+) : Configuration.ConfigurationBase
+{
+    public override async Task<SettingsResponse> SettingChange(SettingChangeRequest request, ServerCallContext context)
+    {
+        var call = GrpcCall.Of(context);
+        await CatchUpForRootAsync(call).ConfigureAwait(false);
+        SettingRules.Check(request).ThrowIfRefused();
+        var before = node.Applied.Settings;
+        var after = before.After(request);
+        // Such a removal changes nothing, and its entry would stop a member of an older release.
+        if (before.IsEmpty && after.IsEmpty)
+            return Answer();
+
+        CheckReleases(before, after);
+        if (!request.Force && after.QuotaBytes != before.QuotaBytes)
+            await CheckQuotaAsync(after.QuotaBytes, context.CancellationToken).ConfigureAwait(false);
+        (
+            await calls.ProposeAsync(call, CommandKind.SettingChange, request.ToByteArray()).ConfigureAwait(false)
+        ).OrThrow();
+        return Answer();
+    }
+
+    public override async Task<SettingsResponse> SettingList(SettingListRequest request, ServerCallContext context)
+    {
+        await CatchUpForRootAsync(GrpcCall.Of(context)).ConfigureAwait(false);
+        return Answer();
+    }
+
+    private static string NameOf(Member member) => member.Name.Length > 0 ? member.Name : member.Id.ToString();
+
+    private async Task CatchUpForRootAsync(GrpcCall call)
+    {
+        (await calls.AskAsync(call, NodeRequest.ReadIndex).ConfigureAwait(false)).OrThrow();
+        (await calls.Identity.CheckRootAsync(call).ConfigureAwait(false)).ThrowIfRefused();
+    }
+
+    private void CheckReleases(SettingTable before, SettingTable after)
+    {
+        var status = node.Status;
+        foreach (var member in status.Members.Where(member => member.Id != status.Self))
+        {
+            var peer = new SettingPeer(
+                NameOf(member),
+                IsConnected: peers.ConnectedFor(member.Id) is not null,
+                HasFeature: peers.FeaturesOf(member.Id).HasFlag(PeerFeatures.ClusterSettings)
+            );
+            SettingRules.CheckRelease(before, after, peer).ThrowIfRefused();
+        }
+    }
+
+    private async Task CheckQuotaAsync(long? quotaBytes, CancellationToken cancellationToken)
+    {
+        var members = node.Status.Members;
+        var questions = members.Select(member => capacities.AskAsync(member.Id, cancellationToken));
+        var answers = await Task.WhenAll(questions).ConfigureAwait(false);
+        var usedBytes = node.Applied.DatabaseBytes;
+        foreach (var (member, capacity) in members.Zip(answers))
+            SettingRules.CheckQuota(quotaBytes, usedBytes, NameOf(member), capacity).ThrowIfRefused();
+    }
+
+    private SettingsResponse Answer() => new() { Header = headers.Current(), Settings = settings.ToMessage() };
+}
