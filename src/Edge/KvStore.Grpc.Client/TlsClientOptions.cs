@@ -1,3 +1,6 @@
+using System.Net.Security;
+using System.Security.Cryptography.X509Certificates;
+
 namespace KvStore.Grpc.Client;
 
 /// <summary>Certificates of a client. Changed files are read again at the next handshake.</summary>
@@ -10,6 +13,18 @@ public sealed record TlsClientOptions
     public string? CertificateFile { get; init; }
 
     public string? KeyFile { get; init; }
+
+    /// <summary>CAs that may sign the server's certificate, instead of <see cref="CaFile"/>.</summary>
+    public X509Certificate2Collection? CaCertificates { get; init; }
+
+    /// <summary>
+    /// Our own certificate with its private key, instead of <see cref="CertificateFile"/>. Do not dispose it before the
+    /// client.
+    /// </summary>
+    public X509Certificate2? Certificate { get; init; }
+
+    /// <summary>The issuers of <see cref="Certificate"/> that the server does not know.</summary>
+    public X509Certificate2Collection? IntermediateCertificates { get; init; }
 
     /// <summary>The name that the server's certificate must have, instead of the endpoint's host.</summary>
     public string? ServerName { get; init; }
@@ -38,4 +53,33 @@ public sealed record TlsClientOptions
 
     /// <summary>The files above, if the program has loaded them already. Copies of these options share them.</summary>
     internal TlsMaterialSource? Loaded { get; init; }
+
+    /// <summary>Refuses certificates that cannot work, or that would be ignored.</summary>
+    internal void Check()
+    {
+        var problem = this switch
+        {
+            { CaCertificates: not null, CaFile: not null } => "set either CaCertificates or CaFile",
+            { CaCertificates.Count: 0 } => "CaCertificates is empty; null means the system's CAs",
+            { Certificate: not null } when (CertificateFile ?? KeyFile) is not null =>
+                "set either Certificate, or CertificateFile and KeyFile",
+            { Certificate.HasPrivateKey: false } => "Certificate has no private key",
+            { Certificate: null, IntermediateCertificates: not null } => "IntermediateCertificates needs Certificate",
+            _ => null,
+        };
+        if (problem is not null)
+            throw new ArgumentException($"invalid TLS options: {problem}");
+    }
+
+    /// <summary>The certificates that are given as objects.</summary>
+    internal TlsMaterial GivenMaterial() =>
+        new()
+        {
+            Authorities = CaCertificates,
+            Trusted = CaCertificates is null ? null : TrustedCertificates.Of(CaCertificates),
+            Certificate = Certificate,
+            OwnContext = Certificate is null
+                ? null
+                : SslStreamCertificateContext.Create(Certificate, IntermediateCertificates, offline: true),
+        };
 }

@@ -24,7 +24,10 @@ internal sealed class TlsClientHandshake(EndpointName name, TlsClientOptions opt
         ?? _sources.GetValue(options, static tls => new TlsMaterialSource(
             new TlsFiles(tls.CertificateFile, tls.KeyFile, tls.CaFile, tls.CrlFile),
             tls.OnUnreadable
-        ));
+        )
+        {
+            Given = tls.GivenMaterial(),
+        });
 
     /// <summary>The certificates in use. Throws <see cref="DialException"/> if they could never be read.</summary>
     public async ValueTask<TlsMaterial> ReadFilesAsync(CancellationToken cancellationToken)

@@ -63,6 +63,9 @@ internal sealed class TlsMaterialSource
         _revocations = new(ReadRevocations, _listTimeMax);
     }
 
+    /// <summary>Certificates that come from no file. What the files contain is added to them.</summary>
+    public TlsMaterial Given { get; init; } = new();
+
     private IEnumerable<string> CertificatePaths =>
         new[] { _files.CertificateFile, _files.KeyFile, _files.CaFile }.OfType<string>();
 
@@ -183,7 +186,7 @@ internal sealed class TlsMaterialSource
 
     private TlsMaterial Load()
     {
-        var material = new TlsMaterial();
+        var material = Given;
         if (_files.CaFile is { } caFile)
         {
             var authorities = PemCertificates.Parse(GivenFiles.ReadAllText(caFile));
