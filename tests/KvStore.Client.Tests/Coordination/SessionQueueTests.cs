@@ -36,7 +36,7 @@ public sealed class SessionQueueTests(Members members)
     [Fact]
     public void Place_ThatIsTaken_AllowsNoDeletion_AlsoOfALowerRevision()
     {
-        var place = new QueuePlace();
+        var place = new QueuePlace(condemnedUpTo: 0);
         place.TryTake();
         place.Release(created: 1000);
         place.TryTake();

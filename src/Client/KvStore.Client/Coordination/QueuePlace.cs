@@ -9,11 +9,13 @@ namespace KvStore.Client;
 /// a deletion names the creation revision, and the session never holds a key for which it has sent a deletion.
 /// after a put with an unknown outcome, the session watches the key until the session ends, and deletes the key
 ///   whenever it is unused.
+/// A restore may bring back a released key, whose creation revision is too low to be a fence. Q-1 covers that key, too.
 /// </remarks>
-internal sealed class QueuePlace
+/// <param name="condemnedUpTo">The highest creation revision of the keys that the session has released before.</param>
+internal sealed class QueuePlace(long condemnedUpTo)
 {
     private readonly Lock _lock = new();
-    private long _condemnedUpTo;
+    private long _condemnedUpTo = condemnedUpTo;
     private int _uses;
     private bool _isTaken;
     private bool _isGuarded;
@@ -25,6 +27,15 @@ internal sealed class QueuePlace
         {
             lock (_lock)
                 return _uses == 0 && !_isGuarded;
+        }
+    }
+
+    public long CondemnedUpTo
+    {
+        get
+        {
+            lock (_lock)
+                return _condemnedUpTo;
         }
     }
 

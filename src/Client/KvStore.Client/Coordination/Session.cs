@@ -1,5 +1,7 @@
+using System.Diagnostics;
 using KvStore.Grpc;
 using KvStore.Primitives;
+using KvStore.Protocol.Etcd;
 
 namespace KvStore.Client;
 
@@ -18,8 +20,9 @@ public sealed class Session : IKvSession
     private readonly CancellationTokenSource _closing = new();
     private readonly Dictionary<KvBytes, QueuePlace> _places = [];
 
-    // The lock on _places also guards this set.
+    // The lock on _places also guards these two fields.
     private readonly HashSet<Tenure> _tenures = [];
+    private readonly ReleasedKeys _released = new();
 
     // Never disposed, because that would drop pending callbacks. It holds no timer.
     private readonly CancellationTokenSource _lost = new();
@@ -126,7 +129,7 @@ public sealed class Session : IKvSession
         {
             if (!_places.TryGetValue(queueName, out var place))
             {
-                place = new QueuePlace();
+                place = new QueuePlace(_released.CreatedMax);
                 _places.Add(queueName, place);
             }
             return place.TryTake() ? place : null;
@@ -140,8 +143,19 @@ public sealed class Session : IKvSession
     {
         lock (_places)
         {
+            _released.Add(queueName, place.CondemnedUpTo);
             if (place.IsSettled && _places.GetValueOrDefault(queueName) == place)
                 _places.Remove(queueName);
+        }
+    }
+
+    /// <summary>Whether the session has released its key with this creation revision, and may delete it .</summary>
+    internal bool TryCondemnReleased(KvBytes queueName, long created)
+    {
+        lock (_places)
+        {
+            var isReleased = created <= _released.UpTo(queueName);
+            return isReleased && (!_places.TryGetValue(queueName, out var place) || place.TryCondemn(created));
         }
     }
 
@@ -179,6 +193,8 @@ public sealed class Session : IKvSession
     {
         // Let the constructor return at once.
         await Task.Yield();
+        // The session may outlive the request that opened it.
+        Activity.Current = null;
         var end = await UntilEndAsync(sentAt).ConfigureAwait(false);
         if (end != SessionEnd.Closed)
             _client.Telemetry.OnSessionLost(Lease, end);
@@ -213,6 +229,7 @@ public sealed class Session : IKvSession
         var roundTrip = time.GetElapsedTime(sentAt);
         var wait = timeToLive / 3 - roundTrip is { Ticks: > 0 } first ? first : TimeSpan.Zero;
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(_closing.Token, _client.Sender.Disposed);
+        var sweep = Task.CompletedTask;
         while (true)
         {
             // Renew early if the store was replaced, because the lease may be gone.
@@ -243,7 +260,43 @@ public sealed class Session : IKvSession
             sentAt = sendingAt;
             roundTrip = time.GetElapsedTime(sendingAt);
             wait = timeToLive / 3;
+            if (sweep.IsCompleted)
+                sweep = DeleteRestoredKeysAsync();
         }
+    }
+
+    /// <summary>
+    /// Deletes the keys of released locks that a restore has brought back. The session renews their lease, so they
+    /// would block their queues for as long as it lives. No answer reveals a restore, so this follows each renewal.
+    /// </summary>
+    private async Task DeleteRestoredKeysAsync()
+    {
+        lock (_places)
+        {
+            if (_released.CreatedMax == 0)
+                return;
+        }
+
+        try
+        {
+            var request = new LeaseTimeToLiveRequest { ID = Lease.Value, Keys = true };
+            var lease = await _client.Lease.TimeToLiveAsync(request, Lost).ConfigureAwait(false);
+            foreach (var key in lease.Keys)
+            {
+                if (SessionQueue.NameOf(key, Lease) is { } name && HasReleased(name))
+                    await new SessionQueue(this, name, ownsSession: false).DeleteRestoredAsync().ConfigureAwait(false);
+            }
+        }
+        catch (Exception failed) when (failed is GrpcException or OperationCanceledException or ObjectDisposedException)
+        {
+            // The next renewal tries again.
+        }
+    }
+
+    private bool HasReleased(KvBytes queueName)
+    {
+        lock (_places)
+            return _released.UpTo(queueName) != 0;
     }
 
     /// <summary>

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Globalization;
 using System.Text;
 using Google.Protobuf;
@@ -27,10 +28,13 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
     private const int PersistentRetriesMax = 4;
 
     /// <summary>
-    /// How often a waiting session reads the queue again, to find a key that has come to block it. Rare, because a long
-    /// queue is read by all of its sessions.
+    /// How often a waiting session reads the queue again, to find a key that has come to block it. Each read costs the
+    /// server the whole queue, so this time is multiplied by the number of keys that may be ahead.
     /// </summary>
     private static readonly TimeSpan _recheckPeriod = TimeSpan.FromSeconds(15);
+
+    /// <summary>Caps that multiple at ten minutes, because the queue may have become short. The value is a guess.</summary>
+    private const int RecheckPeriodsMax = 40;
 
     private readonly KvCalls _kv = session.Client.Kv;
     private readonly KeyRange _queueKeys = KeyRange.Prefix(PrefixOf(name));
@@ -50,6 +54,15 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
 
     public static KvBytes PrefixOf(KvBytes name) => KvBytes.FromBytes([.. name.Span, (byte)'/']);
 
+    /// <summary>The name of the queue in which a session with this lease would have this key. Null if none.</summary>
+    public static KvBytes? NameOf(ByteString key, LeaseId lease)
+    {
+        var suffix = KeyOf(KvBytes.Empty, lease.Value);
+        if (!key.Span.EndsWith(suffix.Span))
+            return null;
+        return KvBytes.FromBytes([.. key.Span[..^suffix.Length]]);
+    }
+
     /// <summary>
     /// Enters the queue and waits until this session is the first. After a cancellation or an error, the session leaves
     /// the queue.
@@ -60,15 +73,14 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
         using var waiting = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, session.Lost);
         try
         {
-            var (entry, _) = await EnterAsync(value, waiting.Token).ConfigureAwait(false);
-            while (await FindAwaitedAsync(entry, waiting.Token).ConfigureAwait(false) is var (awaited, revision))
+            var (entry, ahead) = await EnterAsync(value, waiting.Token).ConfigureAwait(false);
+            while (ahead is not null)
             {
-                var later = new WatchOptions { From = revision.Next, IgnoresPuts = true };
-                await TryAwaitChangeAsync(awaited, later, _recheckPeriod, waiting.Token).ConfigureAwait(false);
+                await WaitBehindAsync(ahead, waiting.Token).ConfigureAwait(false);
+                ahead = await ReadAheadAsync(entry, waiting.Token).ConfigureAwait(false);
             }
 
-            // Our key may have been deleted during the wait. Another session is then first.
-            return await IsThereAsync(entry, waiting.Token).ConfigureAwait(false) ? entry : throw Gone();
+            return entry;
         }
         catch (Exception failed)
         {
@@ -87,10 +99,10 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
         TakePlace(cancellationToken);
         try
         {
-            var (entry, blocker) = await EnterAsync(value, cancellationToken).ConfigureAwait(false);
-            if (blocker is null)
+            var (entry, ahead) = await EnterAsync(value, cancellationToken).ConfigureAwait(false);
+            if (ahead is null)
                 return entry;
-            CheckBlocker(blocker);
+            CheckBlocker(ahead.Head);
         }
         catch
         {
@@ -132,7 +144,7 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
     /// <summary>Reads the queue once. Returns the store's revision if the entry is first, and otherwise null.</summary>
     public async Task<Revision?> ConfirmFirstAsync(SessionQueueEntry entry, CancellationToken cancellationToken)
     {
-        var request = OneKeyUpTo(entry.Created.Value, RangeRequest.Types.SortOrder.Ascend);
+        var request = Oldest(entry.Created.Value);
         request.KeysOnly = true;
         var answer = await _kv.RangeAsync(request, cancellationToken).ConfigureAwait(false);
         var isFirst = answer.Kvs is [var first] && first.Key == Key && first.CreateRevision == entry.Created.Value;
@@ -171,6 +183,14 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
     /// <summary>Leaves the queue. In an outage, the key's deletion continues in the background. Call it once.</summary>
     public Task LeaveAsync() => session.WaitForAsync(DeleteAsync());
 
+    /// <summary>Deletes the session's key if it is one that the session has already released.</summary>
+    public async Task DeleteRestoredAsync()
+    {
+        var read = await _kv.RangeAsync(WithoutValue(), session.Lost).ConfigureAwait(false);
+        if (read.Kvs is [var found] && session.TryCondemnReleased(name, found.CreateRevision))
+            await DeleteIfAsync(found.CreateRevision, session.Lost).ConfigureAwait(false);
+    }
+
     public PlaceLostException Gone(Exception? inner = null) =>
         new(
             $"lost the place in the queue of {name}: its key was deleted, or its session ({session.Lease}) has ended",
@@ -192,23 +212,20 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
             );
     }
 
-    /// <summary>
-    /// Puts the session's key. Also returns the first key of the queue, unless that is the session's.
-    /// </summary>
-    private async Task<(SessionQueueEntry Entry, KeyValue? Blocker)> EnterAsync(
+    /// <summary>Puts the session's key. Also returns the keys ahead of it, or null if it is first.</summary>
+    private async Task<(SessionQueueEntry Entry, KeysAhead? Ahead)> EnterAsync(
         KvBytes value,
         CancellationToken cancellationToken
     )
     {
-        var first = Operation
-            .GetRange(_queueKeys, new RangeOptions { OrderBy = KeyOrder.CreateRevision, EntriesMax = 1 })
-            .Request;
+        var first = new RequestOp { RequestRange = Oldest(createdMax: 0) };
+        var last = new RequestOp { RequestRange = NewestTwo(createdMax: 0) };
         var request = new TxnRequest
         {
             Compare = { Condition.Missing(Key).Compare },
-            Success = { Put(value), first },
+            Success = { Put(value), first, last },
             // If an earlier attempt created the key, read it instead.
-            Failure = { Operation.Get(Key).Request, first },
+            Failure = { Operation.Get(Key).Request, first, last },
         };
         while (true)
         {
@@ -229,10 +246,13 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
                 && !await TryChangeAsync(value, cancellationToken).ConfigureAwait(false)
             )
                 continue;
-            var head = answer.Responses[1].ResponseRange.Kvs;
-            var blocker = head.FirstOrDefault(key => key.CreateRevision < _created);
+            var entry = new SessionQueueEntry(Key, new Revision(_created));
             FirstAt = new Revision(answer.Header.Revision);
-            return (new SessionQueueEntry(Key, new Revision(_created)), blocker);
+            if (answer.Responses[1].ResponseRange.Kvs.FirstOrDefault(IsAhead) is not { } head)
+                return (entry, null);
+            // Others may have queued behind a key from an earlier attempt. The predecessor is then not among the two.
+            var newest = answer.Responses[2].ResponseRange;
+            return (entry, new KeysAhead(head, newest.Kvs.FirstOrDefault(IsAhead) ?? head, newest.Count - 1, FirstAt));
         }
     }
 
@@ -248,6 +268,8 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
     /// </summary>
     private async Task GuardAsync()
     {
+        // The guard may outlive the request that took the lock.
+        Activity.Current = null;
         for (var backoffs = 0; !session.Lost.IsCancellationRequested; backoffs++)
         {
             try
@@ -359,27 +381,35 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
             cancellationToken
         );
 
-    /// <summary>The older key whose deletion the session waits for next. Null if there is no older key.</summary>
-    private async Task<(ByteString Key, Revision Seen)?> FindAwaitedAsync(
-        SessionQueueEntry entry,
-        CancellationToken cancellationToken
-    )
+    /// <summary>Waits until a key ahead is deleted, or until it is time to read the queue again.</summary>
+    private Task<bool> WaitBehindAsync(KeysAhead ahead, CancellationToken cancellationToken)
     {
-        var older = entry.Created.Value - 1;
-        var last = await ReadAsync(OneKeyUpTo(older, RangeRequest.Types.SortOrder.Descend), cancellationToken)
-            .ConfigureAwait(false);
-        if (last.Kvs is not [var predecessor])
-            return null;
-        var first = await ReadAsync(OneKeyUpTo(older, RangeRequest.Types.SortOrder.Ascend), cancellationToken)
-            .ConfigureAwait(false);
-        if (first.Kvs is not [var head])
-            return null;
-        CheckBlocker(head);
+        CheckBlocker(ahead.Head);
         // A data key behind the holder is no obstacle yet, because the holder may delete it before it leaves.
-        return IsOwn(predecessor)
-            ? (predecessor.Key, new Revision(last.Header.Revision))
-            : (head.Key, new Revision(first.Header.Revision));
+        var awaited = IsOwn(ahead.Predecessor) ? ahead.Predecessor : ahead.Head;
+        var later = new WatchOptions { From = ahead.Seen.Next, IgnoresPuts = true };
+        var timeout = _recheckPeriod * Math.Clamp(ahead.CountMax, 1, RecheckPeriodsMax);
+        return TryAwaitChangeAsync(awaited.Key, later, timeout, cancellationToken);
     }
+
+    /// <summary>Returns the keys ahead of the entry, or null if it is first.</summary>
+    private async Task<KeysAhead?> ReadAheadAsync(SessionQueueEntry entry, CancellationToken cancellationToken)
+    {
+        var newest = await ReadAsync(NewestTwo(entry.Created.Value), cancellationToken).ConfigureAwait(false);
+        // Our key may have been deleted during the wait. Another session may then be first.
+        if (newest.Kvs is not [var own, ..] || own.Key != Key || own.CreateRevision != entry.Created.Value)
+            throw Gone();
+        FirstAt = new Revision(newest.Header.Revision);
+        if (newest.Kvs is not [_, var predecessor])
+            return null;
+        var oldest = await ReadAsync(Oldest(entry.Created.Value), cancellationToken).ConfigureAwait(false);
+        var head = oldest.Kvs.FirstOrDefault(IsAhead);
+        return head is null
+            ? await ReadAheadAsync(entry, cancellationToken).ConfigureAwait(false)
+            : new KeysAhead(head, predecessor, newest.Count - 1, FirstAt);
+    }
+
+    private bool IsAhead(KeyValue key) => key.CreateRevision < _created;
 
     /// <summary>
     /// Reports a first key that does not belong to this queue. Without a lease it would stay for ever, so waiting is an
@@ -400,24 +430,25 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
 
     private bool IsOwn(KeyValue key) => key.Lease != 0 && key.Key == KeyOf(name, key.Lease);
 
-    /// <summary>Reads the oldest or the newest key of the queue that was created up to this revision.</summary>
-    private RangeRequest OneKeyUpTo(long created, RangeRequest.Types.SortOrder order) =>
+    private RangeRequest Oldest(long createdMax) => ByAge(RangeRequest.Types.SortOrder.Ascend, limit: 1, createdMax);
+
+    private RangeRequest NewestTwo(long createdMax) =>
+        ByAge(RangeRequest.Types.SortOrder.Descend, limit: 2, createdMax);
+
+    /// <summary>Reads keys of the queue that were created up to a revision. Zero: up to now.</summary>
+    private RangeRequest ByAge(RangeRequest.Types.SortOrder order, int limit, long createdMax) =>
         new()
         {
             Key = _queueKeys.Key,
             RangeEnd = _queueKeys.End,
             SortTarget = RangeRequest.Types.SortTarget.Create,
             SortOrder = order,
-            Limit = 1,
-            MaxCreateRevision = created,
+            Limit = limit,
+            MaxCreateRevision = createdMax,
         };
 
-    private async Task<bool> IsThereAsync(SessionQueueEntry entry, CancellationToken cancellationToken)
-    {
-        var answer = await ReadAsync(new RangeRequest { Key = Key }, cancellationToken).ConfigureAwait(false);
-        FirstAt = new Revision(answer.Header.Revision);
-        return answer.Kvs is [{ CreateRevision: var created }] && created == entry.Created.Value;
-    }
+    /// <summary>The first and the last of the keys that were ahead of the session's at a revision.</summary>
+    private sealed record KeysAhead(KeyValue Head, KeyValue Predecessor, long CountMax, Revision Seen);
 }
 
 /// <summary>

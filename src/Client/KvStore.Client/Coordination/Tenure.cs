@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using KvStore.Grpc;
 using KvStore.Primitives;
 
@@ -8,7 +9,7 @@ namespace KvStore.Client;
 /// the holder releases its key, or that key is no longer the first in its queue. Thread-safe.
 /// </summary>
 /// <remarks>
-/// A watch reports the key's deletion at once. It cannot report a restore of the cluster that removes the key or brings
+/// A watch reports the key's deletion. It cannot report a restore of the cluster that removes the key or brings
 /// an earlier holder back, nor a withdrawn permission. So the queue is also read after each interruption of the watch,
 /// and after each third of the session's time to live.
 /// </remarks>
@@ -16,6 +17,12 @@ namespace KvStore.Client;
 internal sealed class Tenure
 #pragma warning restore CA1001
 {
+    /// <summary>
+    /// How long a lock is held before its key is watched. A watch costs more than taking and releasing the lock, and
+    /// most locks are released sooner. The watch begins at the revision of the lock, so it misses nothing.
+    /// </summary>
+    private static readonly TimeSpan _watchDelay = TimeSpan.FromMilliseconds(50);
+
     private readonly Session _session;
     private readonly SessionQueue _queue;
     private readonly SessionQueueEntry _entry;
@@ -27,7 +34,7 @@ internal sealed class Tenure
         _queue = queue;
         _entry = entry;
         session.Add(this);
-        _ = Task.Run(MonitorAsync);
+        _ = MonitorAsync();
     }
 
     public CancellationToken Lost => _lost.Token;
@@ -41,6 +48,12 @@ internal sealed class Tenure
 
     private async Task MonitorAsync()
     {
+        // The tenure may outlive the request that took the lock.
+        Activity.Current = null;
+        // The delay does not use the client's clock, which a test may have frozen.
+        await Task.Delay(_watchDelay, TimeProvider.System, Lost).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (Lost.IsCancellationRequested)
+            return;
         try
         {
             var reason = await UntilLostAsync().ConfigureAwait(false);

@@ -7,8 +7,8 @@ namespace KvStore.Client;
 
 /// <summary>
 /// One stream that carries many watches. It keeps reading even if their consumers are slow. When it breaks, it reopens
-/// and recreates its watches. It lives from its first watch to its last. Hold <see cref="SharedStreams.Gate"/> when
-/// calling it.
+/// and recreates its watches. It lives from its first watch until shortly after its last. Hold
+/// <see cref="SharedStreams.Gate"/> when calling it.
 /// </summary>
 #pragma warning disable CA1001 // The source has no timer, and the last watch may cancel it after the stream has failed.
 internal sealed class SharedStream(CallSender sender, bool requiresLeader, RefusedToken? refused)
@@ -29,12 +29,19 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
     /// </summary>
     private static readonly TimeSpan _progressBackoff = TimeSpan.FromMilliseconds(250);
 
+    /// <summary>
+    /// How long a stream without watches stays open. The waiters of a busy lock begin and end a watch for each
+    /// hand-over, and a new stream costs more than its watch. The value is a guess.
+    /// </summary>
+    private static readonly TimeSpan _idleTime = TimeSpan.FromSeconds(1);
+
     private readonly SharedStreams _streams = sender.Watches;
     private readonly HashSet<Subscription> _watches = [];
     private readonly CancellationTokenSource _closing = new();
     private RefusedToken? _refused = refused;
     private Connection? _connection;
     private bool _isRetiring;
+    private long _watchesAdded;
 
     public bool RequiresLeader => requiresLeader;
 
@@ -47,8 +54,7 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
         watch.Stream = this;
         _watches.Add(watch);
         _connection?.Create(watch);
-        // The first watch starts the stream. This happens once, because emptied streams are never reused.
-        if (_watches.Count == 1)
+        if (++_watchesAdded == 1)
             ThreadPool.UnsafeQueueUserWorkItem(static stream => _ = stream.RunAsync(), this, preferLocal: false);
     }
 
@@ -60,8 +66,10 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
         _watches.Remove(watch);
         if (_watches.Count > 0)
             return;
-        _streams.Forget(this);
-        _ = _closing.CancelAsync();
+        if (_connection is not null)
+            _ = CloseIfIdleAsync(_watchesAdded);
+        else
+            Close();
     }
 
     /// <summary>Requests progress. For an unconfirmed watch, the request follows its confirmation.</summary>
@@ -84,6 +92,23 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
         _isRetiring = true;
         foreach (var watch in _watches)
             RequestProgress(watch);
+    }
+
+    private async Task CloseIfIdleAsync(long watchesAdded)
+    {
+        // This does not use the client's clock, which a test may have frozen.
+        await Task.Delay(_idleTime, TimeProvider.System).ConfigureAwait(false);
+        lock (_streams.Gate)
+        {
+            if (_watchesAdded == watchesAdded)
+                Close();
+        }
+    }
+
+    private void Close()
+    {
+        _streams.Forget(this);
+        _ = _closing.CancelAsync();
     }
 
     private async Task RunAsync()
@@ -177,6 +202,8 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
                 // Drop partial fragments: the next connection receives their revision again.
                 foreach (var watch in _watches)
                     watch.AtMember = null;
+                if (_watches.Count == 0)
+                    Close();
             }
         }
     }

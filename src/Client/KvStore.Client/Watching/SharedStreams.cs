@@ -109,8 +109,8 @@ internal sealed class SharedStreams(CallSender sender)
     public void Assign(Subscription watch, SharedStream? avoided = null, RefusedToken? refused = null)
     {
         var fitting = _open.FindAll(stream => stream.RequiresLeader == watch.RequiresLeader && stream != avoided);
-        var chosen = fitting.Count < StreamsMax ? null : fitting.MinBy(static stream => stream.Count);
-        if (chosen is null)
+        var chosen = fitting.MinBy(static stream => stream.Count);
+        if (chosen is null || (chosen.Count > 0 && fitting.Count < StreamsMax))
         {
             chosen = new SharedStream(sender, watch.RequiresLeader, refused);
             _open.Add(chosen);
