@@ -16,7 +16,7 @@ internal sealed class ClientListener : IAsyncDisposable
     private readonly CancellationTokenSource _stopping = new();
     private readonly WebApplication _application;
 
-    public ClientListener(EtcdServices services, ReservedPorts ports)
+    public ClientListener(EtcdServices services, ReservedPorts ports, AnswerLosses losses)
     {
         // This member has no memory budget, so, like etcd, it does not limit streams.
         var limits = new GrpcKestrelOptions { StreamsPerConnectionMax = int.MaxValue };
@@ -39,6 +39,7 @@ internal sealed class ClientListener : IAsyncDisposable
             {
                 Stopping = _stopping.Token,
                 Admit = call => NoPeers.AddsMember(call) ? NoPeers.Refusal : services.Admit(call),
+                AdmitRequest = losses.Admit,
                 OnFinished = (call, status) => services.Record(call, status, TimeProvider.System.GetTimestamp()),
             }
         );

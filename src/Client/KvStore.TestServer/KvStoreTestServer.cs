@@ -1,4 +1,5 @@
 using System.Net;
+using Google.Protobuf;
 
 namespace KvStore.TestServer;
 
@@ -9,6 +10,7 @@ namespace KvStore.TestServer;
 public sealed class KvStoreTestServer : IAsyncDisposable
 {
     private readonly SemaphoreSlim _permit = new(1);
+    private readonly AnswerLosses _losses = new();
     private readonly ReservedPorts _ports;
     private readonly MemberState _state;
     private MemoryMember? _member;
@@ -34,6 +36,9 @@ public sealed class KvStoreTestServer : IAsyncDisposable
     /// same time. Its timers run in real time.
     /// </summary>
     public TimeProvider Clock => _state.Clock;
+
+    /// <summary>How many answers were lost because of <see cref="LoseNextAnswer"/>.</summary>
+    public int LostAnswers => _losses.Count;
 
     internal IReadOnlyList<string> Endpoints { get; }
 
@@ -82,6 +87,17 @@ public sealed class KvStoreTestServer : IAsyncDisposable
         );
 
     /// <summary>
+    /// Loses the answer to the next put, deletion or transaction that may write this key. The server does the write,
+    /// and then resets the call's stream. Each call of this method loses one answer.
+    /// </summary>
+    /// <param name="key">The whole key, with the prefix of a client's view.</param>
+    public void LoseNextAnswer(string key)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(key);
+        _losses.Add(ByteString.CopyFromUtf8(key));
+    }
+
+    /// <summary>
     /// Begins an outage: connections break, and clients cannot connect. The server keeps its data and its port. Does
     /// nothing if it is stopped.
     /// </summary>
@@ -99,7 +115,7 @@ public sealed class KvStoreTestServer : IAsyncDisposable
                 await CloseAsync().ConfigureAwait(false);
                 _member = new MemoryMember(_state);
                 await _member.UntilReadyAsync(cancellationToken).ConfigureAwait(false);
-                _listener = new ClientListener(_member.Services, _ports);
+                _listener = new ClientListener(_member.Services, _ports, _losses);
                 await _listener.StartAsync(cancellationToken).ConfigureAwait(false);
             },
             cancellationToken
