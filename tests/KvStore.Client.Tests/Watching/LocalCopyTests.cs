@@ -50,6 +50,48 @@ public sealed class LocalCopyTests(Members members)
         (await states.MoveNextAsync()).Should().BeFalse();
     }
 
+    [Theory]
+    [MemberData(nameof(Both))]
+    public async Task Copy_ThatAwaitsARevision_HasTheWrite_AlsoIfNoKeyOfItHasChanged(string which)
+    {
+        using var scratch = new Scratch(members, which);
+        var kv = scratch.Client.Kv;
+        await kv.PutAsync("app/kept", "");
+        await using var copy = await scratch.Client.OpenLocalCopyAsync("app/");
+        for (var i = 0; i < 30; i++)
+        {
+            var put = await kv.PutAsync("app/a", $"{i}");
+            (await copy.WaitForRevisionAsync(put.Revision)).Entries["app/a"].Value.ToString().Should().Be($"{i}");
+        }
+
+        await kv.DeleteAsync("app/a");
+        var other = await kv.PutAsync("other", "");
+        (await copy.WaitForRevisionAsync(other.Revision, Limits.Patient())).Entries.Keys.Should().Equal("app/kept");
+
+        var future = copy.WaitForRevisionAsync(new(long.MaxValue), Limits.Patient());
+        await copy.DisposeAsync();
+        await Awaiting(() => future).Should().ThrowAsync<ObjectDisposedException>();
+    }
+
+    [Theory]
+    [MemberData(nameof(Both))]
+    public async Task State_IsCurrent_OnlyWithoutALaterPutOrDeletion(string which)
+    {
+        using var scratch = new Scratch(members, which);
+        var kv = scratch.Client.Kv;
+        var tracker = new PrefixTracker(scratch.Client, "app/", TimeSpan.Zero);
+        await kv.PutAsync("app/a", "");
+        Func<Task>[] changes = [() => kv.PutAsync("app/a", ""), () => kv.DeleteAsync("app/a")];
+        foreach (var change in changes)
+        {
+            var state = await tracker.ReadAsync(default);
+            (await tracker.IsCurrentAsync(state, state.Revision, default)).Should().BeTrue();
+            (await tracker.IsCurrentAsync(state, new(long.MaxValue), default)).Should().BeFalse();
+            await change();
+            (await tracker.IsCurrentAsync(state, state.Revision, default)).Should().BeFalse();
+        }
+    }
+
     [Fact]
     public async Task Copy_OfADisposedClient_EndsItsReaders()
     {

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using KvStore.Grpc;
+using KvStore.Primitives;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 
@@ -11,9 +12,13 @@ namespace KvStore.Client;
 /// </summary>
 public sealed class LocalCopy : IAsyncDisposable
 {
+    /// <summary>How long a wait for a revision first relies on the watch, whose events take about a millisecond.</summary>
+    private static readonly TimeSpan _watchPatience = TimeSpan.FromMilliseconds(25);
+
     // Never disposed, so that DisposeAsync can be called again. It holds no timer.
     private readonly CancellationTokenSource _closing = new();
     private readonly ILogger _log;
+    private readonly PrefixTracker _tracker;
     private readonly Task _tracking;
     private volatile Published _latest;
     private volatile Exception? _lastFailure;
@@ -21,6 +26,7 @@ public sealed class LocalCopy : IAsyncDisposable
     internal LocalCopy(PrefixTracker tracker, LocalCopyState first, ILoggerFactory? logs)
     {
         _log = logs?.CreateLogger(KvClient.TelemetryName) ?? NullLogger.Instance;
+        _tracker = tracker;
         _latest = new Published(first);
         _tracking = Task.Run(() => TrackAsync(tracker, first));
     }
@@ -52,6 +58,42 @@ public sealed class LocalCopy : IAsyncDisposable
                 continue;
             ObjectDisposedException.ThrowIf(!_closing.IsCancellationRequested, typeof(KvClient));
             yield break;
+        }
+    }
+
+    /// <summary>
+    /// Waits until the copy has all changes up to a revision, so that a program can read its own write. The state's own
+    /// revision may be lower if that revision has changed no key of the copy.
+    /// </summary>
+    /// <param name="revision">The revision, for example that of a <see cref="PutResult"/>.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <exception cref="GrpcException">The copy is behind, and the store cannot be read.</exception>
+    /// <exception cref="ObjectDisposedException">The copy or its client was disposed before it got there.</exception>
+    public async Task<LocalCopyState> WaitForRevisionAsync(
+        Revision revision,
+        CancellationToken cancellationToken = default
+    )
+    {
+        for (var backoffs = 0; ; )
+        {
+            var latest = _latest;
+            if (latest.State.Revision >= revision)
+                return latest.State;
+            // The pause is for the network, so it does not use the client's clock, which a test may have frozen.
+            var successor = latest.HasSuccessor.Task;
+            Task pause = successor.WaitAsync(Backoff.After(backoffs, _watchPatience), cancellationToken);
+            await pause.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            cancellationToken.ThrowIfCancellationRequested();
+            if (successor.IsCompleted)
+            {
+                ObjectDisposedException.ThrowIf(!await successor.ConfigureAwait(false), this);
+                continue;
+            }
+
+            // No event comes for a revision that has changed only other keys.
+            if (await _tracker.IsCurrentAsync(latest.State, revision, cancellationToken).ConfigureAwait(false))
+                return latest.State;
+            backoffs++;
         }
     }
 

@@ -1,4 +1,7 @@
+using System.Diagnostics;
 using KvStore.Grpc;
+using KvStore.Primitives;
+using KvStore.Protocol.Etcd;
 
 namespace KvStore.Client;
 
@@ -47,6 +50,22 @@ internal sealed class PrefixTracker(IKvClient client, KvBytes prefix, TimeSpan r
         }
     }
 
+    /// <summary>Whether the store has reached a revision, and still has exactly the keys of this state.</summary>
+    public async Task<bool> IsCurrentAsync(LocalCopyState state, Revision revision, CancellationToken cancellationToken)
+    {
+        var newer = new RangeRequest
+        {
+            Key = _range.Key,
+            RangeEnd = _range.End,
+            MinModRevision = state.Revision.Next.Value,
+            KeysOnly = true,
+            Limit = 1,
+        };
+        var answer = await client.Kv.RangeAsync(newer, cancellationToken).ConfigureAwait(false);
+        // The count ignores the filter and the limit, so it reveals deletions.
+        return answer.Header.Revision >= revision.Value && answer.Kvs.Count == 0 && answer.Count == state.Entries.Count;
+    }
+
     /// <summary>Reports each new state until it is stopped or the client is disposed.</summary>
     /// <param name="state">The last known state, or null.</param>
     /// <param name="isFresh">True if the state has just been read, so that the watch can begin at once.</param>
@@ -63,6 +82,8 @@ internal sealed class PrefixTracker(IKvClient client, KvBytes prefix, TimeSpan r
         CancellationToken stop
     )
     {
+        // This loop outlives the request that started it.
+        Activity.Current = null;
         for (; !stop.IsCancellationRequested; isFresh = false)
         {
             try
