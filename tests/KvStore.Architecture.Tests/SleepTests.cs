@@ -39,6 +39,7 @@ public sealed partial class SleepTests
         ),
         ["tests/KvStore.Testing/Network/FaultyLink.cs"] = (3, "the delay of bytes is the fault that the link makes"),
         ["tests/KvStore.Testing/Time/Until.cs"] = (1, "the interval between two checks of a condition"),
+        ["tests/KvStore.Client.Tests/Faults/CountingTests.cs"] = (1, "how long a fault lasts is the input of the test"),
         ["tests/KvStore.Client.Tests/Connection/SecurityTests.cs"] = (
             2,
             "a token must expire on a real server, and any call that checked it would renew or replace it"

@@ -6,7 +6,7 @@ namespace KvStore.Client;
 /// <summary>
 /// Decides whether and when to retry one call. Reads and idempotent writes are retried if a member is unavailable,
 /// other writes only if certainly never sent. Any call is retried after a refusal without effect: a bad token, changed
-/// users, a learner, or no leader. Created at the first failure, so successful calls pay nothing.
+/// users, a learner, no leader, or a busy member. Created at the first failure, so successful calls pay nothing.
 /// </summary>
 internal sealed class CallRetries(
     CallSender sender,
@@ -43,6 +43,10 @@ internal sealed class CallRetries(
     private int _unreached;
     private int _moves;
     private int _unreadable;
+    private int _busy;
+
+    /// <summary>Whether a call that a busy member has refused is sent again.</summary>
+    public bool RetriesIfBusy { get; init; }
 
     /// <summary>
     /// Whether the retries end once as many attempts as there are endpoints have met a damaged store. It is for a
@@ -131,6 +135,8 @@ internal sealed class CallRetries(
             return _refusals > 1 && _refusals % endpoints == 0
                 ? LongTimes.Pause(sender.Options.ResumePause)
                 : TimeSpan.Zero;
+        if (RetriesIfBusy && failure.IsBusy() && !failure.IsRateLimit())
+            return BackoffIfBusy();
         if (failure.Code != StatusCode.Unavailable || failure.IsOfLearner())
             return null;
         if (failure.NeverSent)
@@ -150,6 +156,16 @@ internal sealed class CallRetries(
         return _unavailable % endpoints == 0
             ? Backoff.After(_unavailable / endpoints - 1, _unavailableBackoff)
             : TimeSpan.Zero;
+    }
+
+    /// <summary>
+    /// Null if the next attempt would have little time. The refusal proves that nothing was done, whereas an attempt
+    /// that times out leaves the outcome unknown.
+    /// </summary>
+    private TimeSpan? BackoffIfBusy()
+    {
+        var backoff = Backoff.After(_busy++, sender.Options.ResumePause);
+        return sender.Remaining(started, timeout) < 2 * backoff ? null : backoff;
     }
 
     private bool IsLeaderless(GrpcException failure) => requiresLeader && !WaitsAtMember && failure.IsLeaderless();

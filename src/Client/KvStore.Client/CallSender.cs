@@ -26,6 +26,9 @@ internal sealed class CallSender : IDisposable
 
     public CallSender(KvClientOptions options)
     {
+        if (options.WriteOncePrefix is "")
+            throw new ArgumentException("WriteOncePrefix must not be empty; null switches it off", nameof(options));
+        options.Tls?.Check();
         _options = options;
         Telemetry = new Telemetry(options);
         Disposed = _disposal.Token;
@@ -61,6 +64,9 @@ internal sealed class CallSender : IDisposable
         _token = new AuthToken(this);
         Watches = new SharedStreams(this);
         CleanUps = new CleanUps(options);
+        WritesOnce = options.WriteOncePrefix is { } prefix ? new WritesOnce(this, prefix) : null;
+        foreach (var setting in options.IgnoredSettings ?? [])
+            Telemetry.Log.SettingIgnored(setting);
         // Only warn: etcd's client would use TLS for host:port here, but released programs rely on clear text.
         if (options.Tls is not null && !Array.Exists(endpoints, static endpoint => endpoint.IsTls))
             Telemetry.Log.TlsUnused(string.Join(", ", Reachability.Endpoints));
@@ -84,6 +90,9 @@ internal sealed class CallSender : IDisposable
     public SharedStreams Watches { get; }
 
     public CleanUps CleanUps { get; }
+
+    /// <summary>Null without <see cref="KvClientOptions.WriteOncePrefix"/>.</summary>
+    public WritesOnce? WritesOnce { get; }
 
     /// <summary>
     /// Cancelled when the client is disposed. Ordinary unary calls ignore it, to save a linked token.
@@ -142,6 +151,21 @@ internal sealed class CallSender : IDisposable
         where TRequest : IMessage<TRequest>
         where TResponse : IMessage<TResponse> =>
         CallAsync(path, request, parser, new CallRules(CallKind.IdempotentWrite, onDoubt), cancellationToken);
+
+    /// <summary>
+    /// Sends a transaction as <see cref="WriteIdempotentAsync"/> does, as one step of a call whose timeout counts from
+    /// the timestamp <paramref name="started"/>.
+    /// </summary>
+    public Task<TxnResponse> TxnIdempotentAsync(
+        TxnRequest request,
+        long started,
+        Action? onDoubt,
+        CancellationToken cancellationToken
+    )
+    {
+        var rules = new CallRules(CallKind.IdempotentWrite, onDoubt, Started: started);
+        return CallAsync("/etcdserverpb.KV/Txn", request, TxnResponse.Parser, rules, cancellationToken);
+    }
 
     /// <summary>Sends a write that waits for other clients (a lock, an election). It has no time limit.</summary>
     public async Task<TResponse> WaitAsync<TRequest, TResponse>(
@@ -430,7 +454,7 @@ internal sealed class CallSender : IDisposable
         where TRequest : IMessage<TRequest>
         where TResponse : IMessage<TResponse>
     {
-        var started = _options.Time.GetTimestamp();
+        var started = rules.Started ?? _options.Time.GetTimestamp();
         var kind = rules.Kind;
         var timeout = kind == CallKind.Wait ? null : _options.CallTimeout;
         var observed = Telemetry.Observe(path);
@@ -497,6 +521,7 @@ internal sealed class CallSender : IDisposable
                     )
                     {
                         EndsAtDamage = rules.EndsAtDamage,
+                        RetriesIfBusy = kind != CallKind.Wait && _options.WaitsAfter is null,
                     };
                     await retries
                         .BackOffOrThrowAsync(path, isOverdue ? Overdue(failure) : failure, token, cancellationToken)
@@ -564,7 +589,8 @@ internal sealed class CallSender : IDisposable
         CallKind Kind,
         Action? OnDoubt = null,
         int? AnswerBytesMax = null,
-        bool EndsAtDamage = false
+        bool EndsAtDamage = false,
+        long? Started = null
     );
 
     private enum CallKind

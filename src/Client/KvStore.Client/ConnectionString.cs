@@ -23,6 +23,7 @@ internal static partial class ConnectionString
         ["certificateFile"] = static (options, value) => WithTls(options, tls => tls with { CertificateFile = value }),
         ["keyFile"] = static (options, value) => WithTls(options, tls => tls with { KeyFile = value }),
         ["serverName"] = static (options, value) => WithTls(options, tls => tls with { ServerName = value }),
+        ["writeOncePrefix"] = static (options, value) => options with { WriteOncePrefix = value },
     };
 
     /// <summary>

@@ -10,7 +10,8 @@ namespace KvStore.Client;
 /// <remarks>
 /// Reads are retried while members are unavailable. A write is retried only if it was certainly never sent, or was
 /// refused without effect, so it is never applied twice. After the code unavailable or deadline exceeded, the write may
-/// or may not be applied, and the caller has to check. Any other code proves that it was not.
+/// or may not be applied, also later. Any other code proves that it was not. With
+/// <see cref="KvClientOptions.WriteOncePrefix"/>, the client finds out what became of such a write.
 /// </remarks>
 public sealed class KvClient : IKvClient
 {

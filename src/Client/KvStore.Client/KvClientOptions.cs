@@ -74,6 +74,14 @@ public sealed record KvClientOptions
         init => field = OrNone(value);
     } = TimeSpan.FromSeconds(3);
 
+    /// <summary>
+    /// Makes puts, deletions and transactions happen once: after a lost answer, the client asks the cluster what became
+    /// of the write, and returns its result. A write whose caller has given up never lands after a later one of this
+    /// client. For that, the client keeps up to 256 leased keys with this prefix, such as `once/`, which it must be
+    /// allowed to read and write. Any number of clients can share the prefix. Null: a lost answer is an error.
+    /// </summary>
+    public string? WriteOncePrefix { get; init; }
+
     /// <summary>Maximum size of a response, in bytes.</summary>
     public int ReceiveBytesMax { get; init; } = int.MaxValue;
 
@@ -129,9 +137,12 @@ public sealed record KvClientOptions
 
     /// <summary>
     /// Decides whether a unary call that a busy member has refused is sent again, after a backoff and with a new
-    /// <see cref="CallTimeout"/>. Null: the call fails. Any thread.
+    /// <see cref="CallTimeout"/>. Null: the call is retried within its one timeout. Any thread.
     /// </summary>
     internal Func<BusyRefusal, bool>? WaitsAfter { get; init; }
+
+    /// <summary>The keys of a configuration section that set no option. The client logs them.</summary>
+    internal IReadOnlyList<string>? IgnoredSettings { get; init; }
 
     /// <summary>
     /// Reads a connection string: endpoints and then settings, separated by commas, as in
@@ -139,9 +150,9 @@ public sealed record KvClientOptions
     /// </summary>
     /// <remarks>
     /// The settings are `user`, `password`, `token`, `callTimeout`, `connectTimeout`, `caFile`, `certificateFile`,
-    /// `keyFile` and `serverName`. Their names ignore case and spaces, and a semicolon may precede them instead of a
-    /// comma. Put a value that has one of these separators in double quotes, and double each quote inside it. Write a
-    /// timeout as `500ms`, `5s`, `1m`, `00:00:05` or `infinite`.
+    /// `keyFile`, `serverName` and `writeOncePrefix`. Their names ignore case and spaces, and a semicolon may precede
+    /// them instead of a comma. Put a value that has one of these separators in double quotes, and double each quote
+    /// inside it. Write a timeout as `500ms`, `5s`, `1m`, `00:00:05` or `infinite`.
     /// </remarks>
     /// <exception cref="ArgumentException">The string is invalid. The message contains no secret.</exception>
     public static KvClientOptions Parse(string connectionString)

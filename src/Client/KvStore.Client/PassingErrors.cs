@@ -17,6 +17,13 @@ public static class PassingErrors
         return failure.MayPass();
     }
 
+    /// <summary>Whether the write that has failed may have been done, or may still be done later.</summary>
+    public static bool IsOutcomeUnknown(this GrpcException failure)
+    {
+        ArgumentNullException.ThrowIfNull(failure);
+        return WriteOutcomes.SaysUnknown(failure);
+    }
+
     /// <summary>The earlier name of <see cref="IsTransient"/>. Both give the same result.</summary>
     public static bool IsPassing(this GrpcException failure) => failure.IsTransient();
 

@@ -245,10 +245,9 @@ public sealed class ClientExamples(Members members)
             await client.Kv.PutAsync("order/7", "paid", new PutOptions { Lease = new LeaseId(1) });
             outcome = "done";
         }
-        catch (GrpcException unknown)
-            when (unknown.Code is StatusCode.Unavailable or StatusCode.DeadlineExceeded && !unknown.NeverSent)
+        catch (GrpcException unknown) when (unknown.IsOutcomeUnknown())
         {
-            outcome = "done or not: look, or repeat only what may happen twice";
+            outcome = "done, not done, or still on its way";
         }
         catch (GrpcException refused)
         {
@@ -256,5 +255,17 @@ public sealed class ClientExamples(Members members)
         }
 
         outcome.Should().Be("not done: etcdserver: requested lease not found");
+    }
+
+    [Fact]
+    public async Task WritesThatHappenOnce()
+    {
+        await using var server = await TestServer.KvStoreTestServer.StartAsync();
+
+        using var client = new KvClient($"{server.Endpoint},writeOncePrefix=once/");
+        server.LoseNextAnswer("visits");
+        var visits = await client.Kv.UpdateAsync("visits", last => $"{last?.Value}|");
+
+        (visits.Value.ToString(), server.LostAnswers).Should().Be(("|", 1));
     }
 }

@@ -184,17 +184,14 @@ public sealed class KvCalls : IKvCalls
     public async Task<DeleteRangeResponse> DeleteRangeAsync(
         DeleteRangeRequest request,
         CancellationToken cancellationToken = default
-    ) =>
-        _prefix.Strip(
-            await _sender
-                .WriteAsync(
-                    Service + "DeleteRange",
-                    _prefix.Add(request),
-                    DeleteRangeResponse.Parser,
-                    cancellationToken
-                )
-                .ConfigureAwait(false)
-        );
+    )
+    {
+        var prefixed = _prefix.Add(request);
+        var answer = _sender.WritesOnce is { } once
+            ? once.DeleteAsync(prefixed, cancellationToken)
+            : _sender.WriteAsync(Service + "DeleteRange", prefixed, DeleteRangeResponse.Parser, cancellationToken);
+        return _prefix.Strip(await answer.ConfigureAwait(false));
+    }
 
     /// <inheritdoc />
     public async Task<TxnResponse> TxnAsync(TxnRequest request, CancellationToken cancellationToken = default)
@@ -202,7 +199,7 @@ public sealed class KvCalls : IKvCalls
         var prefixed = _prefix.Add(request);
         var answer = IsReadOnly(request)
             ? _sender.ReadAsync(Service + "Txn", prefixed, TxnResponse.Parser, cancellationToken)
-            : _sender.WriteAsync(Service + "Txn", prefixed, TxnResponse.Parser, cancellationToken);
+            : SendAsync(prefixed, cancellationToken);
         return _prefix.Strip(await answer.ConfigureAwait(false));
     }
 
@@ -263,7 +260,14 @@ public sealed class KvCalls : IKvCalls
         _sender.ReadAsync(Service + "Range", _prefix.Add(request), RangeResponse.Parser, cancellationToken);
 
     private Task<PutResponse> SendAsync(PutRequest request, CancellationToken cancellationToken) =>
-        _sender.WriteAsync(Service + "Put", _prefix.Add(request), PutResponse.Parser, cancellationToken);
+        _sender.WritesOnce is { } once
+            ? once.PutAsync(_prefix.Add(request), cancellationToken)
+            : _sender.WriteAsync(Service + "Put", _prefix.Add(request), PutResponse.Parser, cancellationToken);
+
+    private Task<TxnResponse> SendAsync(TxnRequest prefixed, CancellationToken cancellationToken) =>
+        _sender.WritesOnce is { } once
+            ? once.TxnAsync(prefixed, cancellationToken)
+            : _sender.WriteAsync(Service + "Txn", prefixed, TxnResponse.Parser, cancellationToken);
 
     private static bool IsReadOnly(RequestOp operation) =>
         operation.RequestCase switch

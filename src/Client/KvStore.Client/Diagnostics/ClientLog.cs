@@ -79,6 +79,9 @@ internal static partial class ClientLog
     )]
     public static partial void QueueBlocked(this ILogger log, KvBytes name, KvBytes key);
 
+    [LoggerMessage(24, LogLevel.Warning, "Ignoring the setting {Setting}, which sets no option of the client")]
+    public static partial void SettingIgnored(this ILogger log, string setting);
+
     [LoggerMessage(22, LogLevel.Warning, "The lock or leadership {Name} was lost: {Reason}")]
     public static partial void PlaceLost(this ILogger log, KvBytes name, string reason);
 }

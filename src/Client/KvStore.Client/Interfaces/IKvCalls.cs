@@ -43,7 +43,8 @@ public interface IKvCalls
     );
 
     /// <summary>
-    /// Sets a key. This is never sent twice. If it fails after it was sent, the key may or may not be set.
+    /// Sets a key. This is never applied twice. If it fails after it was sent, the key may or may not be set; see
+    /// <see cref="KvClientOptions.WriteOncePrefix"/>.
     /// </summary>
     /// <exception cref="Grpc.GrpcException">
     /// The call was refused. With the code unavailable or deadline exceeded, its outcome is unknown.
@@ -56,8 +57,8 @@ public interface IKvCalls
     );
 
     /// <summary>
-    /// Deletes keys. Like <see cref="PutAsync(KvBytes, KvBytes, PutOptions?, CancellationToken)"/>, this is never sent
-    /// twice.
+    /// Deletes keys. Like <see cref="PutAsync(KvBytes, KvBytes, PutOptions?, CancellationToken)"/>, this is never
+    /// applied twice.
     /// </summary>
     /// <param name="range">The keys. A string means one key.</param>
     /// <param name="withPrevious">True: return the deleted entries.</param>

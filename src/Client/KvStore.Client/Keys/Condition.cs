@@ -23,35 +23,35 @@ public sealed class Condition
     public static Condition Unchanged(KvEntry entry) => ModRevision(entry.Key).Is(entry.ModRevision);
 
     /// <summary>The number of puts since the key was created. 0 if it does not exist.</summary>
-    public static Comparison<long> Version(KeyRange range) =>
+    public static ConditionTarget<long> Version(KeyRange range) =>
         new(range, Compare.Types.CompareTarget.Version, static (compare, value) => compare.Version = value);
 
     /// <summary>The revision when the key was created. 0 if it does not exist.</summary>
-    public static Comparison<Revision> CreateRevision(KeyRange range) =>
+    public static ConditionTarget<Revision> CreateRevision(KeyRange range) =>
         new(range, Compare.Types.CompareTarget.Create, static (compare, value) => compare.CreateRevision = value.Value);
 
     /// <summary>The revision when the key was last changed. 0 if it does not exist.</summary>
-    public static Comparison<Revision> ModRevision(KeyRange range) =>
+    public static ConditionTarget<Revision> ModRevision(KeyRange range) =>
         new(range, Compare.Types.CompareTarget.Mod, static (compare, value) => compare.ModRevision = value.Value);
 
     /// <summary>The value. If the key does not exist, the condition does not hold.</summary>
-    public static Comparison<KvBytes> Value(KeyRange range) =>
+    public static ConditionTarget<KvBytes> Value(KeyRange range) =>
         new(range, Compare.Types.CompareTarget.Value, static (compare, value) => compare.Value = value.ToByteString());
 
     /// <summary>The key's lease, or <see cref="LeaseId.None"/>.</summary>
-    public static Comparison<LeaseId> Lease(KeyRange range) =>
+    public static ConditionTarget<LeaseId> Lease(KeyRange range) =>
         new(range, Compare.Types.CompareTarget.Lease, static (compare, value) => compare.Lease = value.Value);
 }
 
 /// <summary>The left side of a condition. Its methods add the right side.</summary>
 /// <typeparam name="T">The type of the right side.</typeparam>
-public sealed class Comparison<T>
+public sealed class ConditionTarget<T>
 {
     private readonly KeyRange _range;
     private readonly Compare.Types.CompareTarget _target;
     private readonly Action<Compare, T> _set;
 
-    internal Comparison(KeyRange range, Compare.Types.CompareTarget target, Action<Compare, T> set)
+    internal ConditionTarget(KeyRange range, Compare.Types.CompareTarget target, Action<Compare, T> set)
     {
         _range = range;
         _target = target;

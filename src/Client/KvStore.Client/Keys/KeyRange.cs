@@ -51,6 +51,11 @@ public readonly record struct KeyRange
             ? throw new ArgumentException("the end of the interval must not be empty", nameof(end))
             : new KeyRange(first.IsEmpty ? KeyRanges.FromKey : first.ToByteString(), end.ToByteString());
 
+    /// <summary>The range of a request's fields.</summary>
+    internal static KeyRange Of(ByteString key, ByteString end) => new(key, end);
+
+    internal bool Overlaps(KeyRange other) => Contains(other.Key) || other.Contains(Key);
+
     /// <summary>True if the key is in the range.</summary>
     public bool Contains(KvBytes key)
     {

@@ -62,7 +62,7 @@ public sealed class Transaction
     public Transaction Else(params Operation[] operations) => Else(new ReadOnlySpan<Operation>(operations));
 
     /// <summary>
-    /// Sends the transaction. If it contains writes, it is never sent twice. If it only reads, it is retried while
+    /// Sends the transaction. If it contains writes, it is never applied twice. If it only reads, it is retried while
     /// members are unavailable.
     /// </summary>
     /// <exception cref="Grpc.GrpcException">
