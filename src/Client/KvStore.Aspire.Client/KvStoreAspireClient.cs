@@ -1,4 +1,5 @@
 using KvStore.Client;
+using KvStore.Client.Extensions;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using OpenTelemetry.Metrics;
@@ -19,6 +20,8 @@ namespace Microsoft.Extensions.Hosting;
 public static class KvStoreAspireClient
 {
     private const string Section = "Aspire:KvStore:Client";
+
+    private static readonly string[] _switches = ["DisableHealthChecks", "DisableTracing", "DisableMetrics"];
 
     /// <summary>Registers <see cref="KvClient"/> and <see cref="IKvClient"/>.</summary>
     /// <param name="builder">The application.</param>
@@ -66,11 +69,19 @@ public static class KvStoreAspireClient
             throw new InvalidOperationException(
                 $"the connection string '{connectionName}' is missing; call WithReference in the app host, or set ConnectionStrings:{connectionName}"
             );
-        configuration.Bind(Section, options);
-        configuration.Bind($"{Section}:{connectionName}", options);
+        // Apart from Tls, the subsections of the common section belong to connections.
+        var common = SettingsIn(configuration.GetSection(Section))
+            .Where(static setting => IsNamed(setting, "Tls") || !setting.GetChildren().Any());
+        options = options.With(common).With(SettingsIn(configuration.GetSection($"{Section}:{connectionName}")));
         options = options with { Endpoints = endpoints };
         return configure?.Invoke(options) ?? options;
     }
+
+    private static IEnumerable<IConfigurationSection> SettingsIn(IConfigurationSection section) =>
+        section.GetChildren().Where(static setting => !_switches.Any(name => IsNamed(setting, name)));
+
+    private static bool IsNamed(IConfigurationSection setting, string name) =>
+        setting.Key.Equals(name, StringComparison.OrdinalIgnoreCase);
 
     /// <summary>
     /// Leaves the check of a plain list of endpoints to the client's constructor, because the application may still
@@ -94,7 +105,10 @@ public static class KvStoreAspireClient
     )
     {
         var settings = builder.Configuration.GetSection(Section);
-        bool IsSet(string name) => settings.GetValue($"{connectionName}:{name}", settings.GetValue<bool>(name));
+        bool IsSet(string name) =>
+            ClientSettings.SwitchOf(settings.GetSection($"{connectionName}:{name}"))
+            ?? ClientSettings.SwitchOf(settings.GetSection(name))
+            ?? false;
 
         // Two health checks must not have the same name, even if a client is registered twice.
         var check = clientKey is null ? "KvStore.Client" : $"KvStore.Client_{clientKey}";

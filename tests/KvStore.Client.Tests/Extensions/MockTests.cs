@@ -32,16 +32,8 @@ public sealed class MockTests
     public async Task HealthCheck_WithARaisedAlarm_IsDegraded()
     {
         _client
-            .Maintenance.AlarmsAsync()
-            .ReturnsForAnyArgs(
-                new AlarmResponse
-                {
-                    Alarms =
-                    {
-                        new AlarmMember { Alarm = AlarmType.Nospace, MemberID = 0xab },
-                    },
-                }
-            );
+            .Maintenance.StatusAsync()
+            .ReturnsForAnyArgs(new StatusResponse { Errors = { "memberID:171 alarm:NOSPACE " } });
         await using var services = new ServiceCollection()
             .AddLogging()
             .AddSingleton(_client)

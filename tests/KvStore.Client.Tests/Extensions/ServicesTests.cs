@@ -1,3 +1,4 @@
+using KvStore.Protocol.Etcd;
 using KvStore.Testing;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
@@ -48,6 +49,31 @@ public sealed class ServicesTests(Members members)
             .ThrowExactly<InvalidOperationException>()
             .Which;
         refused.Message.Should().Contain("'KvStore' has no endpoint");
+    }
+
+    [Theory]
+    [InlineData(Members.Ours)]
+    [InlineData(Members.Etcd)]
+    public async Task HealthCheck_FindsARealAlarm(string which)
+    {
+        using var folder = new TestFolder();
+        using var member = Members.Make(which, folder.Combine("data"), "--unsafe-no-fsync");
+        member.Start();
+        await member.UntilReadyAsync();
+        var checks = new ServiceCollection().AddLogging().AddKvClient(member.Endpoint).AddHealthChecks();
+        await using var services = checks.AddKvStore(timeout: Timeouts.Usual).Services.BuildServiceProvider();
+        var alarm = new AlarmRequest
+        {
+            Action = AlarmRequest.Types.AlarmAction.Activate,
+            Alarm = AlarmType.Nospace,
+            MemberID = 0xab,
+        };
+        var sender = services.GetRequiredService<KvClient>().Sender;
+        await sender.WriteAsync("/etcdserverpb.Maintenance/Alarm", alarm, AlarmResponse.Parser, default);
+
+        var report = await services.GetRequiredService<HealthCheckService>().CheckHealthAsync();
+
+        report.Entries["kvstore"].Description.Should().Be("alarms are raised: Nospace on member ab");
     }
 
     [Fact]

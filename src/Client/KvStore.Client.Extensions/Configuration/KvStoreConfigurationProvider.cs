@@ -15,19 +15,21 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
     private readonly KvClient? _ownClient;
     private readonly CancellationTokenSource _closing = new();
 
-    // Guards changes of _state, Data, LastFailure and the follower (the task that watches the keys). A cancelled
-    // follower changes nothing.
+    // Guards changes of _state, _settings, Data, LastFailure and the follower (the task that watches the keys). A
+    // cancelled follower changes nothing.
     private readonly Lock _gate = new();
     private CancellationTokenSource? _followerStop;
     private Task _follower = Task.CompletedTask;
     private volatile ILogger? _log;
     private LocalCopyState? _state;
+    private KeySettings _settings;
 
     /// <param name="options">Which keys to read.</param>
     /// <param name="shared">The application's client. Null: the provider makes its own.</param>
     internal KvStoreConfigurationProvider(KvStoreConfigurationOptions options, IKvClient? shared = null)
     {
         _options = options;
+        _settings = new KeySettings(options.Prefix);
         _ownClient = shared is null ? new KvClient(options.Client) : null;
         _tracker = new PrefixTracker(shared ?? _ownClient!, options.Prefix, options.RetryPause);
         _log = options.Client.LoggerFactory?.CreateLogger<KvStoreConfigurationProvider>();
@@ -74,6 +76,16 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
 
         if (failure is not null)
             Report(failure, isNew);
+    }
+
+    /// <summary>Sets a value in this process only. It lasts until its key changes, or all keys are loaded again.</summary>
+    public override void Set(string key, string? value)
+    {
+        lock (_gate)
+        {
+            _settings.Set(key, value);
+            Data = _settings.Values;
+        }
     }
 
     /// <summary>Stops watching and closes the connections.</summary>
@@ -249,34 +261,22 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
     /// </summary>
     private void Apply(LocalCopyState state, WatchBatch? batch)
     {
-        _state = state;
-        LastFailure = null;
-        // The keys are sorted by bytes. If several map to one setting, such as Name and name, the last wins.
-        var keys = state.Entries.Values.Select(entry => (Path: PathOf(entry.Key), entry.Value));
         if (batch is null)
         {
-            Data = Settings(kept: [], keys);
-            return;
+            _settings = new KeySettings(_options.Prefix);
+            _settings.Update(removed: [], added: state.Entries.Values);
+        }
+        else
+        {
+            var keys = batch.Events.Select(static change => change.Key).ToHashSet();
+            _settings.Update(removed: EntriesOf(_state!, keys), added: EntriesOf(state, keys));
         }
 
-        var changed = batch.Events.Select(change => PathOf(change.Key)).ToHashSet(StringComparer.OrdinalIgnoreCase);
-        Data = Settings(
-            Data.Where(setting => !changed.Contains(setting.Key)),
-            keys.Where(key => changed.Contains(key.Path))
-        );
+        _state = state;
+        LastFailure = null;
+        Data = _settings.Values;
     }
 
-    private string PathOf(KvBytes key) => key.ToString()[_options.Prefix.Length..].Trim('/').Replace('/', ':');
-
-    // Readers may still use the old dictionary, so it is replaced and never changed.
-    private static Dictionary<string, string?> Settings(
-        IEnumerable<KeyValuePair<string, string?>> kept,
-        IEnumerable<(string Path, KvBytes Value)> keys
-    )
-    {
-        var data = new Dictionary<string, string?>(kept, StringComparer.OrdinalIgnoreCase);
-        foreach (var (path, value) in keys)
-            data[path] = value.ToString();
-        return data;
-    }
+    private static IEnumerable<KvEntry> EntriesOf(LocalCopyState state, IEnumerable<KvBytes> keys) =>
+        keys.Select(key => state.Entries.GetValueOrDefault(key)).OfType<KvEntry>();
 }

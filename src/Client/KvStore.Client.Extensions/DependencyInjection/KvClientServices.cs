@@ -36,7 +36,7 @@ public static class KvClientServices
     /// Registers a client with options from a configuration section. It contains properties of
     /// <see cref="KvClientOptions"/>, such as `Endpoints:0`, `User`, `CallTimeout` and `Tls:CaFile`. They are read
     /// once, during this call. Instead of `Endpoints`, the section's own value may be a connection string,
-    /// whose settings the other keys override.
+    /// whose settings the other keys override. The client logs a warning for each key that sets no option.
     /// </summary>
     /// <exception cref="InvalidOperationException">
     /// The section has no endpoint. Thrown at once, not at the first use.
@@ -83,20 +83,13 @@ public static class KvClientServices
     /// <exception cref="InvalidOperationException">The section has no endpoint.</exception>
     public static KvClientOptions GetKvClientOptions(this IConfiguration section)
     {
-        if (
-            section is IConfigurationSection { Value: { Length: > 0 } text }
-            && !section.GetSection("Endpoints").Exists()
-        )
-        {
-            var parsed = KvClientOptions.Parse(text);
-            // The binder gets only the keys below the section, because its errors may quote the section's own value.
-            var keys = section.AsEnumerable(makePathsRelative: true);
-            new ConfigurationBuilder().AddInMemoryCollection(keys).Build().Bind(parsed);
-            return parsed;
-        }
-
-        var options = section.Get<KvClientOptions>();
-        return options?.Endpoints is { Count: > 0 }
+        var options = new KvClientOptions { Endpoints = [] };
+        if (section is IConfigurationSection { Value: { Length: > 0 } text } own)
+            options = section.GetSection("Endpoints").Exists() ? options.Ignoring(own) : KvClientOptions.Parse(text);
+        // An empty key must not replace the endpoints of the connection string.
+        var settings = section.GetChildren().Where(static setting => setting.Exists() || !IsEndpoints(setting));
+        options = options.With(settings);
+        return options.Endpoints.Count > 0
             ? options
             : throw new InvalidOperationException(
                 $"configuration section '{(section as IConfigurationSection)?.Path}' has no endpoint; set Endpoints:0"
@@ -110,6 +103,9 @@ public static class KvClientServices
         key is null
             ? services.GetService<IKvClient>() ?? services.GetRequiredService<KvClient>()
             : services.GetKeyedService<IKvClient>(key) ?? services.GetRequiredKeyedService<KvClient>(key);
+
+    private static bool IsEndpoints(IConfigurationSection setting) =>
+        setting.Key.Equals(nameof(KvClientOptions.Endpoints), StringComparison.OrdinalIgnoreCase);
 
     private static KvClient Create(KvClientOptions options, IServiceProvider services) =>
         new(

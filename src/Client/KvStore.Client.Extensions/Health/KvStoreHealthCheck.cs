@@ -1,3 +1,5 @@
+using System.Globalization;
+using System.Text.RegularExpressions;
 using KvStore.Grpc;
 using KvStore.Protocol.Etcd;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
@@ -8,7 +10,7 @@ namespace KvStore.Client.Extensions;
 /// The cluster is healthy if it answers a linearizable read, which needs a leader and a majority. It is degraded if an
 /// alarm is raised, because then it refuses writes.
 /// </summary>
-internal sealed class KvStoreHealthCheck(IKvClient client) : IHealthCheck
+internal sealed partial class KvStoreHealthCheck(IKvClient client) : IHealthCheck
 {
     /// <summary>
     /// The key that `etcdctl endpoint health` reads. It does not have to exist, and the client needs no permission to
@@ -47,22 +49,31 @@ internal sealed class KvStoreHealthCheck(IKvClient client) : IHealthCheck
         }
     }
 
-    // Returns no alarms for non-administrators, who may not list them.
+    // Takes the alarms from a member's status, because each listing of alarms is an entry in the replicated log. etcd
+    // shows the status only to administrators.
     private async Task<List<string>> AlarmsAsync(CancellationToken cancellationToken)
     {
         try
         {
-            var answer = await client.Maintenance.AlarmsAsync(cancellationToken).ConfigureAwait(false);
-            return
-            [
-                .. answer
-                    .Alarms.Where(static alarm => alarm.Alarm != AlarmType.None)
-                    .Select(static alarm => $"{alarm.Alarm} on member {alarm.MemberID:x}"),
-            ];
+            var status = await client.Maintenance.StatusAsync(cancellationToken).ConfigureAwait(false);
+            var alarms = status.Errors.Select(static error => AlarmText().Match(error));
+            return [.. alarms.Where(static alarm => alarm.Success).Select(Describe)];
         }
         catch (GrpcException refused) when (refused.Code == StatusCode.PermissionDenied)
         {
             return [];
         }
     }
+
+    private static string Describe(Match alarm)
+    {
+        var name = alarm.Groups["name"].Value;
+        var shown = Enum.TryParse<AlarmType>(name, ignoreCase: true, out var type) ? type.ToString() : name;
+        // The text leaves out a member ID of 0.
+        var member = ulong.TryParse(alarm.Groups["member"].Value, CultureInfo.InvariantCulture, out var id) ? id : 0;
+        return $"{shown} on member {member:x}";
+    }
+
+    [GeneratedRegex(@"^(memberID:(?<member>[0-9]+)\s+)?alarm:(?<name>\w+)")]
+    private static partial Regex AlarmText();
 }

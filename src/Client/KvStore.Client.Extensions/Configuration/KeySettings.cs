@@ -1,0 +1,98 @@
+using System.Collections.Immutable;
+using System.Globalization;
+using System.Text.Json;
+using Microsoft.Extensions.Configuration;
+
+namespace KvStore.Client.Extensions;
+
+/// <summary>
+/// Turns the keys with a prefix into settings. A change costs as much as its own keys, however many others exist.
+/// Not thread-safe, but <see cref="Values"/> is immutable.
+/// </summary>
+/// <remarks>
+/// A key whose value is a JSON array or object also gives a setting for each part, as a JSON file would. If several
+/// keys give one setting, a whole value wins over a part, and then the last key in the order of bytes.
+/// </remarks>
+internal sealed class KeySettings(string prefix)
+{
+    private static readonly Comparer<Source> _byRank = Comparer<Source>.Create(
+        static (left, right) =>
+            left.IsWhole == right.IsWhole
+                ? left.Key.Span.SequenceCompareTo(right.Key.Span)
+                : left.IsWhole.CompareTo(right.IsWhole)
+    );
+
+    private readonly Dictionary<string, List<Source>> _sources = new(StringComparer.OrdinalIgnoreCase);
+
+    public ImmutableDictionary<string, string?> Values { get; private set; } =
+        ImmutableDictionary.Create<string, string?>(StringComparer.OrdinalIgnoreCase);
+
+    /// <summary>Sets a value of the program's own, which lasts until a key changes that setting.</summary>
+    public void Set(string path, string? value) => Values = Values.SetItem(path, value);
+
+    public void Update(IEnumerable<KvEntry> removed, IEnumerable<KvEntry> added)
+    {
+        var changed = new HashSet<string>(StringComparer.OrdinalIgnoreCase);
+        foreach (var source in removed.SelectMany(SourcesOf))
+        {
+            _sources[source.Path].Remove(source);
+            changed.Add(source.Path);
+        }
+
+        foreach (var source in added.SelectMany(SourcesOf))
+        {
+            _sources.TryAdd(source.Path, new List<Source>(capacity: 1));
+            _sources[source.Path].Add(source);
+            changed.Add(source.Path);
+        }
+
+        var values = Values.ToBuilder();
+        foreach (var path in changed)
+        {
+            values.Remove(path);
+            if (_sources[path].Max(_byRank) is { } winner)
+                values.Add(winner.Path, winner.Value);
+            else
+                _sources.Remove(path);
+        }
+
+        Values = values.ToImmutable();
+    }
+
+    private static IEnumerable<Source> PartsOf(KvBytes key, string path, JsonElement json) =>
+        json.ValueKind switch
+        {
+            JsonValueKind.Array => json.EnumerateArray()
+                .SelectMany(
+                    (item, index) => PartsOf(key, Below(path, index.ToString(CultureInfo.InvariantCulture)), item)
+                ),
+            JsonValueKind.Object => json.EnumerateObject()
+                .SelectMany(property => PartsOf(key, Below(path, property.Name), property.Value)),
+            JsonValueKind.Null => [new Source(key, path, Value: null, IsWhole: false)],
+            _ => [new Source(key, path, json.ToString(), IsWhole: false)],
+        };
+
+    private static string Below(string path, string name) =>
+        path.Length == 0 ? name : ConfigurationPath.Combine(path, name);
+
+    private List<Source> SourcesOf(KvEntry entry)
+    {
+        var path = entry.Key.ToString()[prefix.Length..].Trim('/').Replace('/', ':');
+        var text = entry.Value.ToString();
+        var whole = new Source(entry.Key, path, text, IsWhole: true);
+        if (text.AsSpan().TrimStart() is not ['[' or '{', ..])
+            return [whole];
+        try
+        {
+            using var json = JsonDocument.Parse(text);
+            return [whole, .. PartsOf(entry.Key, path, json.RootElement)];
+        }
+        catch (Exception notJson) when (notJson is JsonException or InvalidOperationException)
+        {
+            // The value is a text that begins with a bracket, such as an IPv6 address.
+            return [whole];
+        }
+    }
+
+    private sealed record Source(KvBytes Key, string Path, string? Value, bool IsWhole);
+}
