@@ -6,7 +6,7 @@ namespace KvStore.Client;
 
 /// <summary>
 /// Sends puts, deletions and transactions so that each happens at most once, and its caller learns the result even if
-/// an answer is lost (ADR 0085). A <see cref="Marker"/> makes the write idempotent, so it is retried as a read is.
+/// an answer is lost (ADR 0086). A <see cref="Marker"/> makes the write idempotent, so it is retried as a read is.
 /// Thread-safe.
 /// </summary>
 internal sealed class WritesOnce(CallSender sender, string prefix)
