@@ -2,7 +2,6 @@ using System.Threading.Channels;
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Node;
-using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Peers;
@@ -112,9 +111,7 @@ public sealed class RenewalGroupTests : IAsyncLifetime
 
         var repeated = await GroupAsync(1, 2);
         repeated.To.Should().Be(new MemberId(0xC));
-        repeated.Reply.SetException(
-            new GrpcException(StatusCode.ResourceExhausted, "too many requests")
-        );
+        repeated.Reply.SetException(new GrpcException(StatusCode.ResourceExhausted, "too many requests"));
         await AnswerAloneAsync(1, ttl: 10);
         await AnswerAloneAsync(2, ttl: 20);
         (await AnswersAsync(wire, 2)).Should().Equal((1, 10), (2, 20));

@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.Sockets;
-using System.Text;
 using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Testing;

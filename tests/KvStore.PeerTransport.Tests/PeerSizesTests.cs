@@ -11,7 +11,11 @@ public sealed class PeerSizesTests
     public void Handshake_AnnouncesTheLargestFrame()
     {
         var options = new PeerTransportOptions { Cluster = Member.Cluster, Self = new(1) };
-        PeerHandshake.Ours(options, to: new(2)).ToMetadata()["kv-frame-bytes"].Should().Be($"{RequestSizes.FrameBytesMax}");
+        PeerHandshake
+            .Ours(options, to: new(2))
+            .ToMetadata()["kv-frame-bytes"]
+            .Should()
+            .Be($"{RequestSizes.FrameBytesMax}");
     }
 
     [Fact]

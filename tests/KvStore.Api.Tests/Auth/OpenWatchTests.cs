@@ -5,7 +5,6 @@ using KvStore.Protocol.Auth;
 using KvStore.Protocol.Election;
 using KvStore.Protocol.Etcd;
 using KvStore.Testing;
-using Microsoft.Extensions.Time.Testing;
 using WatchCall = KvStore.Grpc.Client.DuplexCall<
     KvStore.Protocol.Etcd.WatchRequest,
     KvStore.Protocol.Etcd.WatchResponse

@@ -1,7 +1,6 @@
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Server;
-using KvStore.Primitives;
 using KvStore.Protocol.Etcd;
 using KvStore.Protocol.PrefixLimits;
 using KvStore.StateMachine;

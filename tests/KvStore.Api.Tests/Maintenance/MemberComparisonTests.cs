@@ -4,7 +4,6 @@ using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Testing;
 using KvStore.Node;
-using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol.Auth;
 using KvStore.Protocol.Commands;

@@ -15,10 +15,7 @@ public sealed partial class ArchiveManualTests : IDisposable
     private readonly Dictionary<string, string> _variables = [];
     private readonly Dictionary<string, string> _blocks = Fence()
         .Matches(File.ReadAllText(Path.Combine(Checkout.Root, "docs/operate/archive.md")))
-        .ToDictionary(
-            static match => match.Groups[1].Value,
-            static match => match.Groups[2].Value
-        );
+        .ToDictionary(static match => match.Groups[1].Value, static match => match.Groups[2].Value);
 
     public void Dispose() => _folder.Dispose();
 
@@ -76,7 +73,9 @@ public sealed partial class ArchiveManualTests : IDisposable
 
         await Kvctl.Plain.SucceedAsync("cluster", "create", "m1=127.0.0.1:26000", "--dir", _folder.Combine("made"));
         File.Copy(_folder.Combine("made/cluster.json"), _folder.Combine("cluster/cluster.json"));
-        (await RunAsync("restore-archive")).Should().Match("changed: cluster.restore restores *(revision 2, *, on m1; *");
+        (await RunAsync("restore-archive"))
+            .Should()
+            .Match("changed: cluster.restore restores *(revision 2, *, on m1; *");
         _blocks.Should().BeEmpty("every block is run");
     }
 

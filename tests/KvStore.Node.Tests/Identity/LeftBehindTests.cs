@@ -1,6 +1,5 @@
 using KvStore.Platform;
 using KvStore.Primitives;
-using KvStore.StateMachine;
 using static KvStore.Node.Tests.KnowingMember;
 
 namespace KvStore.Node.Tests;

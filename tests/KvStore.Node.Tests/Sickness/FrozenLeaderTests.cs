@@ -1,5 +1,3 @@
-using KvStore.Platform;
-
 namespace KvStore.Node.Tests;
 
 /// <summary>Requests that a follower has forwarded to a frozen leader are resent to the next leader (N-12).</summary>

@@ -1,4 +1,3 @@
-using KvStore.Platform;
 using KvStore.Protocol;
 
 namespace KvStore.Node.Tests;

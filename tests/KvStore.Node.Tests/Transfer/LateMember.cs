@@ -1,4 +1,3 @@
-using KvStore.Platform;
 using KvStore.Primitives;
 
 namespace KvStore.Node.Tests;

@@ -56,9 +56,7 @@ public sealed class RestoreTests : IDisposable
         var planned = await _machine.RunBlockAsync("restore-check");
 
         var ids = planned[planned.IndexOf("as member ", StringComparison.Ordinal)..].TrimEnd();
-        await _machine.WhileStoppedAsync(async () =>
-            (await _machine.RunBlockAsync("restore")).Should().Contain(ids)
-        );
+        await _machine.WhileStoppedAsync(async () => (await _machine.RunBlockAsync("restore")).Should().Contain(ids));
     }
 
     /// <summary>Operators have copied these commands from the guide of 0.2.2174 into their scripts.</summary>

@@ -1,7 +1,6 @@
 using System.Globalization;
 using Google.Protobuf;
 using KvStore.Node;
-using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol.Commands;
 

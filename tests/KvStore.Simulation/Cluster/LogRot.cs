@@ -1,5 +1,4 @@
 using KvStore.Platform;
-using KvStore.Primitives;
 using KvStore.Wal;
 
 namespace KvStore.Simulation;

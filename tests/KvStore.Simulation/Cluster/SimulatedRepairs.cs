@@ -1,5 +1,4 @@
 using KvStore.Node;
-using KvStore.Platform;
 using KvStore.Primitives;
 
 namespace KvStore.Simulation;

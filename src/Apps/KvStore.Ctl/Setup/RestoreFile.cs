@@ -111,7 +111,7 @@ internal sealed class RestoreFile : IDisposable
             return null;
         file.ReadAt(file.Length - sums.Length, sums);
         var head = start[..headBytes];
-        return SealOf(head, sums.AsSpan(0, SumBytes)).SequenceEqual(sums[SumBytes..]) ? head : null;
+        return SealOf(head, sums.AsSpan(0, SumBytes)).SequenceEqual(sums.AsSpan(SumBytes..)) ? head : null;
     }
 
     private static byte[] SealOf(byte[] head, ReadOnlySpan<byte> snapshotSum) =>

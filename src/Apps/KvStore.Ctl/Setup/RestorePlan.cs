@@ -27,19 +27,27 @@ internal sealed record RestorePlan
     public required RestoreOrigin Origin { get; init; }
 
     public string MemberNames =>
-        string.Join(", ", Members.Select(static member => member.Name + (member.IsReadReplica ? " (read replica)" : "")));
+        string.Join(
+            ", ",
+            Members.Select(static member => member.Name + (member.IsReadReplica ? " (read replica)" : ""))
+        );
 
     /// <param name="text">The result of <see cref="ToLine"/>.</param>
     /// <param name="path">The file, for errors.</param>
     /// <param name="damaged">The error for any other text.</param>
-    public static RestorePlan Read(string text, string path, string damaged) =>
-        FolderJson.Read(text, damaged, root =>
+    public static RestorePlan Read(string text, string path, string damaged) => FolderJson.Read(text, damaged, root =>
         {
             long Number(string name) => FolderJson.Field(root, name).GetValue<long>();
 
             if (Number("format") != Format)
-                throw Outcome.Refusal($"{path} was made by a newer release; install that release on this machine first");
-            var history = ulong.Parse(FolderJson.Text(root, "history"), NumberStyles.HexNumber, CultureInfo.InvariantCulture);
+                throw Outcome.Refusal(
+                    $"{path} was made by a newer release; install that release on this machine first"
+                );
+            var history = ulong.Parse(
+                FolderJson.Text(root, "history"),
+                NumberStyles.HexNumber,
+                CultureInfo.InvariantCulture
+            );
             var isLatest = FolderJson.Field(root, "latest").GetValue<bool>();
             return new RestorePlan
             {

@@ -1,4 +1,3 @@
-using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol;
 using KvStore.Raft;

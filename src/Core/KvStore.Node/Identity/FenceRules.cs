@@ -117,8 +117,7 @@ public static class FenceRules
     public static Fence? OfRemoved(Introduction own, IReadOnlyList<AskedPeer> peers) =>
         IsRemoved(new MemberId(own.Member), own.History, peers) ? NewRemoval() : null;
 
-    internal static Fence NewRemoval() =>
-        new() { Kind = FenceKind.Removed, Reason = FenceReasons.Removed };
+    internal static Fence NewRemoval() => new() { Kind = FenceKind.Removed, Reason = FenceReasons.Removed };
 
     /// <summary>
     /// True if a peer has removed the member, and none still lists it. Only the directory's own history counts, unless

@@ -185,7 +185,9 @@ public sealed class Handshakes(IdentityRecord record)
         if (History != 0 || status.History != 0 || !status.IsLeader)
             return false;
         var others = status.Members.Select(static member => member.Id).Except([Opened.Self]).ToList();
-        var allAgree = others.TrueForAll(other => _heard.TryGetValue(other, out var applied) && applied >= Opened.LogEnd);
+        var allAgree = others.TrueForAll(other =>
+            _heard.TryGetValue(other, out var applied) && applied >= Opened.LogEnd
+        );
 
         // This process has seen every entry only if the member is a founder and had no leader before this start. A
         // founder is recognized by the entries in its initial log; a joining member's log is empty.

@@ -180,7 +180,8 @@ public sealed class MemberComparison(
             is not null;
 
     /// <summary>True for a learner, which stops serving when told that its data differs.</summary>
-    internal bool CanSuspend(MemberId member) => node.Status.Members.Any(known => known.Id == member && known.IsLearner);
+    internal bool CanSuspend(MemberId member) =>
+        node.Status.Members.Any(known => known.Id == member && known.IsLearner);
 
     /// <summary>
     /// Gives all members the same password hashes and auth revision. They have the same users, so their pages of
@@ -284,27 +285,26 @@ public sealed class MemberComparison(
     )
     {
         var pages = await Task.WhenAll(
-                members
-                    .Select(member =>
+                members.Select(member =>
+                {
+                    var state = verdict.States[member];
+                    var request = new StateRecordsRequest
                     {
-                        var state = verdict.States[member];
-                        var request = new StateRecordsRequest
-                        {
-                            Id = state.Id,
-                            Revision = state.Revision,
-                            Compacted = state.Compacted,
-                            Table = table,
-                            From = from,
-                        };
-                        return CallAsync(
-                            member,
-                            StateAnswers.RecordsMethod,
-                            request,
-                            StateRecords.Parser,
-                            SlownessMax * _timeoutMin,
-                            stopping
-                        );
-                    })
+                        Id = state.Id,
+                        Revision = state.Revision,
+                        Compacted = state.Compacted,
+                        Table = table,
+                        From = from,
+                    };
+                    return CallAsync(
+                        member,
+                        StateAnswers.RecordsMethod,
+                        request,
+                        StateRecords.Parser,
+                        SlownessMax * _timeoutMin,
+                        stopping
+                    );
+                })
             )
             .ConfigureAwait(false);
         stopping.ThrowIfCancellationRequested();

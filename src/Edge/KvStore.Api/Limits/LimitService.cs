@@ -2,15 +2,13 @@ using Google.Protobuf;
 using Grpc.Core;
 using KvStore.Grpc.Server;
 using KvStore.Node;
-using KvStore.Protocol;
 using KvStore.Protocol.PrefixLimits;
 using KvStore.StateMachine;
 
 namespace KvStore.Api;
 
 /// <summary>The Limits service, which etcd does not have (ADR 0036).</summary>
-internal sealed class LimitService(IKvNode node, NodeCalls calls, ResponseHeaders headers)
-    : Limits.LimitsBase
+internal sealed class LimitService(IKvNode node, NodeCalls calls, ResponseHeaders headers) : Limits.LimitsBase
 {
     /// <summary>An empty peer call. 0.2.2174 sets a first limit only if all members answer it.</summary>
     public const string SupportMethod = "limits/supported";
