@@ -100,6 +100,25 @@ public sealed class KvStoreCacheTests : ApplicationFixture
     /// lease, putting the value, and revoking the old lease.
     /// </summary>
     [Fact]
+    public async Task Set_ThatIsCancelled_IsNotSentAgain_ByAClientWhoseWritesHappenOnce()
+    {
+        var services = new ServiceCollection().AddKvClient($"{Server.Endpoint},writeOncePrefix=once/");
+        await using var provider = services.AddKvStoreCache().BuildServiceProvider();
+        var cache = provider.GetRequiredService<IDistributedCache>();
+        await cache.SetStringAsync("key", "first");
+        await Server.StopAsync();
+        using var impatient = new CancellationTokenSource();
+        var abandoned = cache.SetStringAsync("key", "abandoned", impatient.Token);
+
+        await impatient.CancelAsync();
+        await Awaiting(() => abandoned).Should().ThrowAsync<OperationCanceledException>();
+        await Server.RestartAsync();
+        await cache.SetStringAsync("key", "later");
+
+        (await Client.Kv.GetAsync("cache/key"))!.Version.Should().Be(2);
+    }
+
+    [Fact]
     public async Task SetAndRemove_Cancelled_LeaveNoEmptyLease()
     {
         var month = new DistributedCacheEntryOptions { SlidingExpiration = TimeSpan.FromDays(30) };

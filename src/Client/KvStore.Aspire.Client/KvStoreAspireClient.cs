@@ -64,16 +64,18 @@ public static class KvStoreAspireClient
     {
         ArgumentException.ThrowIfNullOrEmpty(connectionName);
         var options = OptionsOf(configuration.GetConnectionString(connectionName) ?? "");
-        var endpoints = options.Endpoints;
-        if (endpoints.Count == 0)
+        if (options.Endpoints.Count == 0)
             throw new InvalidOperationException(
                 $"the connection string '{connectionName}' is missing; call WithReference in the app host, or set ConnectionStrings:{connectionName}"
             );
-        // Apart from Tls, the subsections of the common section belong to connections.
+        // Apart from these two, the subsections of the common section belong to connections.
         var common = SettingsIn(configuration.GetSection(Section))
-            .Where(static setting => IsNamed(setting, "Tls") || !setting.GetChildren().Any());
-        options = options.With(common).With(SettingsIn(configuration.GetSection($"{Section}:{connectionName}")));
-        options = options with { Endpoints = endpoints };
+            .Where(static setting =>
+                IsNamed(setting, "Tls") || IsNamed(setting, "Endpoints") || !setting.GetChildren().Any()
+            );
+        // The endpoints come only from the connection string.
+        foreach (var setting in common.Concat(SettingsIn(configuration.GetSection($"{Section}:{connectionName}"))))
+            options = IsNamed(setting, "Endpoints") ? options.Ignoring(setting) : options.With([setting]);
         return configure?.Invoke(options) ?? options;
     }
 

@@ -70,6 +70,20 @@ public sealed class SettingsTests
             .NotContain("secret");
 
     [Fact]
+    public void ValueBesideChildren_DoesNotLoseInSilence()
+    {
+        Invoking(() => Read(("Endpoints:0", "dev:1"), ("Endpoints", "prod:1")))
+            .Should()
+            .Throw<InvalidOperationException>()
+            .WithMessage("*'KvStore:Endpoints' must be a list*");
+        Read(("Tls", "true"), ("Tls:CaFile", "ca.crt")).Tls!.CaFile.Should().Be("ca.crt");
+    }
+
+    [Fact]
+    public void WriteOncePrefix_ThatIsEmpty_SwitchesTheOptionOff() =>
+        Read("WriteOncePrefix", "").WriteOncePrefix.Should().BeNull();
+
+    [Fact]
     public void UnknownSetting_IsLogged()
     {
         using var log = new KeptLog();
@@ -95,7 +109,7 @@ public sealed class SettingsTests
 
         await kv.Transaction()
             .Then(
-                Operation.Put("shop/Hosts", """["x", "y"]"""),
+                Operation.Put("shop/Hosts", """["x", "y", /* as in a settings file */]"""),
                 Operation.Delete("shop/Hosts/1"),
                 Operation.Put("shop/Text", "[::1]:80")
             )
@@ -155,9 +169,13 @@ public sealed class SettingsTests
         return least;
     }
 
-    private static KvClientOptions Read(string name, string value)
+    private static KvClientOptions Read(string name, string value) => Read((name, value));
+
+    private static KvClientOptions Read(params (string Name, string Value)[] settings)
     {
-        var keys = new Dictionary<string, string?> { ["KvStore"] = "a:1", [$"KvStore:{name}"] = value };
+        var keys = new Dictionary<string, string?> { ["KvStore"] = "a:1" };
+        foreach (var (name, value) in settings)
+            keys[$"KvStore:{name}"] = value;
         return new ConfigurationBuilder()
             .AddInMemoryCollection(keys)
             .Build()

@@ -143,7 +143,17 @@ public sealed class WriteOnceTests : IAsyncLifetime
         refused.Which.Code.Should().Be(StatusCode.ResourceExhausted);
 
         await _plain.Maintenance.DisarmAsync(new AlarmMember { Alarm = AlarmType.Nospace, MemberID = 1 });
+        // etcd applies the write that it refuses for its quota, and so leaves this record.
+        var marker = (
+            await _plain.Kv.RangeAsync(new RangeRequest { Key = _markers.Key, RangeEnd = _markers.End })
+        ).Kvs.Single();
+        await _plain.Kv.PutAsync(
+            marker.Key,
+            $"{marker.ModRevision} then",
+            new PutOptions { Lease = new LeaseId(marker.Lease) }
+        );
         await _client.Kv.PutAsync("key", "3");
+        (await _plain.Kv.GetAsync("key"))!.Value.ToString().Should().Be("3");
     }
 
     [Fact]

@@ -203,7 +203,7 @@ internal static class GlobalFlags
             User = name,
             Password = secret,
             Token = null,
-            WaitsAfter = null,
+            WaitsAfter = static _ => false,
         };
     }
 

@@ -65,11 +65,11 @@ internal sealed class KvStoreCache(IKvClient client, KvBytes prefix, TimeProvide
         var (entry, timeToLive) = Plan(value, options);
         token.ThrowIfCancellationRequested();
         var lease = timeToLive is { } life ? await client.Lease.GrantAsync(life, token).ConfigureAwait(false) : default;
-        await CleanUps.UntilCanceledAsync(PutAsync(name, entry, lease, token), token).ConfigureAwait(false);
+        await UntilCanceledAsync(PutAsync(name, entry, lease, token), token).ConfigureAwait(false);
     }
 
     public async Task RemoveAsync(string key, CancellationToken token = default) =>
-        await CleanUps.UntilCanceledAsync(DeleteAsync(Encode(key), token), token).ConfigureAwait(false);
+        await UntilCanceledAsync(DeleteAsync(Encode(key), token), token).ConfigureAwait(false);
 
     // The client has no synchronous calls, so these methods block their thread.
 
@@ -136,15 +136,23 @@ internal sealed class KvStoreCache(IKvClient client, KvBytes prefix, TimeProvide
         );
     }
 
-    // Puts and deletes continue after a cancellation, because only their responses name the old lease to revoke.
+    // Puts and deletes continue after a cancellation, because only their responses name the old lease to revoke. But a
+    // client whose writes happen once must see the cancellation before the caller's next write, or it would resend.
+
+    private bool WritesOnce => client.Options?.WriteOncePrefix is not null;
+
+    private Task<T> WriteAsync<T>(Func<CancellationToken, Task<T>> write, CancellationToken token) =>
+        WritesOnce ? write(token) : _cleanUps.LingerAsync(write, token);
+
+    private Task UntilCanceledAsync(Task work, CancellationToken token) =>
+        WritesOnce ? work : CleanUps.UntilCanceledAsync(work, token);
 
     private async Task PutAsync(KvBytes name, CacheEntry entry, LeaseId lease, CancellationToken token)
     {
         try
         {
             var options = new PutOptions { Lease = lease, WithPrevious = true };
-            var put = await _cleanUps
-                .LingerAsync(ending => client.Kv.PutAsync(name, entry.Encode(), options, ending), token)
+            var put = await WriteAsync(ending => client.Kv.PutAsync(name, entry.Encode(), options, ending), token)
                 .ConfigureAwait(false);
             await RevokeAsync(LeaseOf(put.Previous), token).ConfigureAwait(false);
         }
@@ -165,8 +173,7 @@ internal sealed class KvStoreCache(IKvClient client, KvBytes prefix, TimeProvide
 
     private async Task DeleteAsync(KvBytes name, CancellationToken token)
     {
-        var deleted = await _cleanUps
-            .LingerAsync(ending => client.Kv.DeleteAsync(name, withPrevious: true, ending), token)
+        var deleted = await WriteAsync(ending => client.Kv.DeleteAsync(name, withPrevious: true, ending), token)
             .ConfigureAwait(false);
         await RevokeAsync(LeaseOf(deleted.Previous.SingleOrDefault()), token).ConfigureAwait(false);
     }

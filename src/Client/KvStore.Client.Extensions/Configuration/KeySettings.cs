@@ -15,6 +15,12 @@ namespace KvStore.Client.Extensions;
 /// </remarks>
 internal sealed class KeySettings(string prefix)
 {
+    private static readonly JsonDocumentOptions _likeSettingsFiles = new()
+    {
+        AllowTrailingCommas = true,
+        CommentHandling = JsonCommentHandling.Skip,
+    };
+
     private static readonly Comparer<Source> _byRank = Comparer<Source>.Create(
         static (left, right) =>
             left.IsWhole == right.IsWhole
@@ -84,7 +90,7 @@ internal sealed class KeySettings(string prefix)
             return [whole];
         try
         {
-            using var json = JsonDocument.Parse(text);
+            using var json = JsonDocument.Parse(text, _likeSettingsFiles);
             return [whole, .. PartsOf(entry.Key, path, json.RootElement)];
         }
         catch (Exception notJson) when (notJson is JsonException or InvalidOperationException)

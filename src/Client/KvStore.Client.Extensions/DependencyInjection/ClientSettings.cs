@@ -25,11 +25,16 @@ internal static class ClientSettings
         setting.Key.ToUpperInvariant() switch
         {
             "ENDPOINTS" => options with { Endpoints = ListOf(setting) },
-            "TLS" when string.IsNullOrEmpty(setting.Value) => setting.GetChildren().Aggregate(options, WithTls),
+            "TLS" when string.IsNullOrEmpty(setting.Value) || setting.GetChildren().Any() => setting
+                .GetChildren()
+                .Aggregate(options, WithTls),
             "USER" => options with { User = TextOf(setting) },
             "PASSWORD" => options with { Password = TextOf(setting) },
             "TOKEN" => options with { Token = TextOf(setting) },
-            "WRITEONCEPREFIX" => options with { WriteOncePrefix = TextOf(setting) },
+            "WRITEONCEPREFIX" => options with
+            {
+                WriteOncePrefix = TextOf(setting) is { Length: > 0 } text ? text : null,
+            },
             "CALLTIMEOUT" => options with { CallTimeout = TimeOf(setting) },
             "KEEPALIVETIME" => options with { KeepAliveTime = TimeOf(setting) },
             "SILENCETIMEOUT" => options with { SilenceTimeout = TimeOf(setting) },
@@ -67,7 +72,9 @@ internal static class ClientSettings
     private static string[] ListOf(IConfigurationSection setting)
     {
         string[] items = [.. setting.GetChildren().Select(TextOf).OfType<string>()];
-        return items.Length == 0 && !string.IsNullOrEmpty(setting.Value)
+        // A key with a JSON array gives both its text and its items. Any other text would lose against the items.
+        var isJson = items.Length > 0 && setting.Value?.TrimStart() is ['[', ..];
+        return !isJson && !string.IsNullOrEmpty(setting.Value)
             ? throw Invalid(setting, $"a list; set {setting.Key}:0, {setting.Key}:1 and so on")
             : items;
     }

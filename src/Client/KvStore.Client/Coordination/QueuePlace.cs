@@ -39,6 +39,15 @@ internal sealed class QueuePlace(long condemnedUpTo)
         }
     }
 
+    public bool IsTaken
+    {
+        get
+        {
+            lock (_lock)
+                return _isTaken;
+        }
+    }
+
     public bool IsGuarded
     {
         get

@@ -283,7 +283,7 @@ public sealed class Session : IKvSession
             var lease = await _client.Lease.TimeToLiveAsync(request, Lost).ConfigureAwait(false);
             foreach (var key in lease.Keys)
             {
-                if (SessionQueue.NameOf(key, Lease) is { } name && HasReleased(name))
+                if (SessionQueue.NameOf(key, Lease) is { } name && MayHaveRestoredKey(name))
                     await new SessionQueue(this, name, ownsSession: false).DeleteRestoredAsync().ConfigureAwait(false);
             }
         }
@@ -293,10 +293,10 @@ public sealed class Session : IKvSession
         }
     }
 
-    private bool HasReleased(KvBytes queueName)
+    private bool MayHaveRestoredKey(KvBytes queueName)
     {
         lock (_places)
-            return _released.UpTo(queueName) != 0;
+            return _released.UpTo(queueName) != 0 && _places.GetValueOrDefault(queueName) is not { IsTaken: true };
     }
 
     /// <summary>

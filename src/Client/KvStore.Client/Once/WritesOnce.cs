@@ -109,7 +109,8 @@ internal sealed class WritesOnce(CallSender sender, string prefix)
         }
         catch (GrpcException) when (!isInDoubt)
         {
-            _markers.Return(marker);
+            // etcd applies the write that fills its quota, and still answers with an error. So read the marker again.
+            _markers.Return(marker with { Revision = 0 });
             throw;
         }
         catch (Exception failed)
