@@ -87,6 +87,29 @@ public sealed class OwnAlarmTests : IAsyncLifetime
         member.Applied.AlarmTable.OriginOf(_noSpace).Should().Be(AlarmOrigin.Other);
     }
 
+    [Fact]
+    public async Task Alarm_OfAClient_WhoseReturnFailsAtFirst_StillComesBack()
+    {
+        var member = _host.Member;
+        member.AtNextProposal = () =>
+        {
+            member.AtNextProposal = null;
+            member.Apply(CommandKind.Alarm, Activation(AlarmType.Nospace));
+            member.IsFull = true;
+        };
+        MakeRoomForAMinute();
+        await Until.TrueAsync(() => member.RefusedProposals > 0);
+
+        member.IsFull = false;
+
+        await Until.TrueAsync(() =>
+        {
+            _host.Services.OnTick();
+            return member.Applied.Alarms.Contains(_noSpace);
+        });
+        member.Applied.AlarmTable.OriginOf(_noSpace).Should().Be(AlarmOrigin.Other);
+    }
+
     private static AlarmRequest Activation(AlarmType type) =>
         new()
         {

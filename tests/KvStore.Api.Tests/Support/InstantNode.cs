@@ -116,6 +116,8 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
 
     public int Proposals { get; private set; }
 
+    public int RefusedProposals { get; private set; }
+
     public int Reads { get; private set; }
 
     public List<MembershipRequest> Changes { get; } = [];
@@ -172,7 +174,11 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
     public bool TryPropose(RequestId request, ReadOnlyMemory<byte> command)
     {
         if (IsFull)
+        {
+            RefusedProposals++;
             return false;
+        }
+
         AtNextProposal?.Invoke();
         AtNextProposal = null;
         Array.ForEach(Followers, follower => follower.TryPropose(default, command));

@@ -47,8 +47,8 @@ public sealed class StartingMemberTests
     }
 
     /// <summary>
-    /// Without a quorum a new member accepts connections, but answers none before it has a leader. Its health endpoint
-    /// shows why, and a signal stops it.
+    /// Without a quorum a new member accepts connections, but answers none, and never runs their writes. Its health
+    /// endpoint shows why, and a signal stops it.
     /// </summary>
     [Fact]
     public async Task MemberWithoutALeader_HoldsConnectionsShowsItsHealthAndStops()
@@ -64,15 +64,17 @@ public sealed class StartingMemberTests
         await UntilAnsweredAsync(http, new Uri(metrics + "/health"), HttpStatusCode.ServiceUnavailable);
         (await http.GetStringAsync(new Uri(metrics + "/metrics"))).Should().Contain("etcd");
         await Until.TrueAsync(async () => await ConnectAsync(alone) == SocketError.Success);
-        var held = http.GetStringAsync(new Uri($"http://{alone.Endpoint}/version"));
+        using var put = new StringContent("""{"key":"a2V5"}""");
+        var held = http.PostAsync(new Uri($"http://{alone.Endpoint}/v3/kv/put"), put);
         var read = await cluster.Ctl(alone).RunAsync("get", "key", "--consistency=s", "--command-timeout=1s");
         read.ExitCode.Should().NotBe(0);
         held.IsCompleted.Should().BeFalse();
         alone.Process.Errors.Should().NotContain("ready to serve");
 
         second.Start();
-        (await held).Should().Contain("etcdserver");
+        await Awaiting(() => held).Should().ThrowAsync<HttpRequestException>();
         await alone.UntilReadyAsync(Timeouts.Usual);
+        (await cluster.Ctl(alone).RunAsync("get", "key")).Output.Should().BeEmpty();
         (await ConnectAsync(alone)).Should().Be(SocketError.Success);
         await UntilAnsweredAsync(http, new Uri(metrics + "/health"), HttpStatusCode.OK);
 

@@ -53,7 +53,12 @@ public sealed class ClusterLogTests
             (await LineAsync(member, "a member has started and published its name", "m2")).Should().Contain(url);
             (await LineAsync(member, "alarm raised"))
                 .Should()
-                .ContainAll("\"alarm\":\"NOSPACE\"", $"\"from\":\"{id:x}\"", "\"name\":\"m2\"", "the quota is full");
+                .ContainAll(
+                    "\"alarm\":\"NOSPACE\"",
+                    $"\"from\":\"{id:x}\"",
+                    "\"name\":\"m2\"",
+                    "a client or an older release has raised"
+                );
             (await LineAsync(member, "alarm disarmed")).Should().Contain("\"alarm\":\"NOSPACE\"");
             member.Process.Errors.Should().MatchRegex("(?s)\"enabled authentication\".*\"disabled authentication\"");
             await ExpectUsersAndRolesAsync(member);

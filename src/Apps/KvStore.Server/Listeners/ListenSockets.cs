@@ -50,8 +50,8 @@ internal sealed class ListenSockets(bool sharesPorts, AnyAddress anyAddress) : I
     public ServerUrl BoundTo(ServerUrl endpoint) => _chosen.GetValueOrDefault(endpoint, endpoint);
 
     /// <summary>
-    /// Lets the system accept connections on the sockets of these flags. Nothing reads or answers them until Kestrel
-    /// takes the sockets, as with an etcd that is not ready.
+    /// Lets the system accept connections on the sockets of these flags. Nothing reads or answers them, and they are
+    /// closed when Kestrel takes the sockets.
     /// </summary>
     public void Listen(params string[] flags)
     {
@@ -81,7 +81,7 @@ internal sealed class ListenSockets(bool sharesPorts, AnyAddress anyAddress) : I
         if (closed >= 0)
             _closed.RemoveAt(closed);
         else if (socket is not null)
-            return socket;
+            return WithoutWaitingConnections(socket);
         // Let a 0.0.0.0 listener also accept IPv6, unless another listener has an IPv6 address with this port. That can
         // be decided only now, when all listeners are known.
         if (
@@ -92,6 +92,14 @@ internal sealed class ListenSockets(bool sharesPorts, AnyAddress anyAddress) : I
             return socket ?? Make(address);
         socket?.Dispose();
         return anyAddress.Bind(ip, Make);
+    }
+
+    /// <summary>Their clients may have given up long ago, and a write of theirs would overwrite newer values.</summary>
+    private static Socket WithoutWaitingConnections(Socket listening)
+    {
+        while (listening.Poll(TimeSpan.Zero, SelectMode.SelectRead))
+            listening.Accept().Dispose();
+        return listening;
     }
 
     /// <summary>Closes the sockets that Kestrel did not take.</summary>

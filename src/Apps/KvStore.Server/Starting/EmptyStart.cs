@@ -185,7 +185,8 @@ internal sealed class EmptyStart
         if (Facts.State == InitialState.New)
             _listener ??= await ListenAsync(stop);
         // A script may start the other founders only once this one's port is open.
-        if (Facts.State == InitialState.New || Options.AutoStart is { AllowsFounding: true })
+        var mayFound = Facts.State == InitialState.New || Options.AutoStart is { AllowsFounding: true };
+        if (mayFound && !Facts.HasSeenData)
             _parts.Sockets.Listen(ClientListeners.ClientUrls, ClientListeners.HttpUrls);
         await _parts.Probes.ShowWaitAsync(Describe(wait.Reason), Facts.Peers);
         // Ask more often than elections happen, so that all founding members take part in the first one.

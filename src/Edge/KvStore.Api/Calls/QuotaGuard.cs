@@ -23,6 +23,9 @@ internal sealed class QuotaGuard(IKvNode node, NodeCalls calls, SettingsInForce 
     private Task _proposing = Task.CompletedTask;
     private bool _wasFull;
 
+    /// <summary>True from a withdrawal that has cleared a client's alarm until that alarm is raised again.</summary>
+    private volatile bool _owesAlarm;
+
     public KeyMemory Keys { get; } = new(node, options.Memory);
 
     public ReportedSize Size { get; } = new(node, options.SavedPeakBytes);
@@ -59,7 +62,9 @@ internal sealed class QuotaGuard(IKvNode node, NodeCalls calls, SettingsInForce 
         if (!_proposing.IsCompleted || !node.Status.HasLeader)
             return;
         // Propose on another thread, because proposing may block on the disk.
-        if (isFull && !IsRaised)
+        if (_owesAlarm)
+            _proposing = Task.Run(RaiseForClientAsync);
+        else if (isFull && !IsRaised)
             _proposing = Task.Run(RefuseAsync);
         else if (isWithdrawalDue)
             _proposing = Task.Run(WithdrawAsync);
@@ -110,7 +115,7 @@ internal sealed class QuotaGuard(IKvNode node, NodeCalls calls, SettingsInForce 
         // The entry clears any alarm, as it does on 0.2.2174. The body says that a client's has come in between.
         if (!reply.Body.IsEmpty)
         {
-            await ProposeAsync(new AlarmRequest { Action = AlarmAction.Activate }).ConfigureAwait(false);
+            await RaiseForClientAsync().ConfigureAwait(false);
             return;
         }
 
@@ -119,6 +124,12 @@ internal sealed class QuotaGuard(IKvNode node, NodeCalls calls, SettingsInForce 
             ("used-bytes", facts.UsedBytes),
             ("quota-size-bytes", facts.Quota.LimitBytes)
         );
+    }
+
+    private async Task RaiseForClientAsync()
+    {
+        var reply = await ProposeAsync(new AlarmRequest { Action = AlarmAction.Activate }).ConfigureAwait(false);
+        _owesAlarm = reply.Error is not null;
     }
 
     private ValueTask<Reply> ProposeAsync(AlarmRequest request)

@@ -26,7 +26,7 @@ internal sealed partial class Prescriptions
     /// </summary>
     private readonly bool _mayHaveFolder;
 
-    /// <summary>Whether `kvctl setting` works: all members that answer have it.</summary>
+    /// <summary>Whether `kvctl setting` works: all members have it, and its first use needs them all.</summary>
     private readonly bool _hasClusterSettings;
 
     public Prescriptions(ExaminedCluster cluster)
@@ -49,8 +49,13 @@ internal sealed partial class Prescriptions
         var peerUrls = cluster.Members.SelectMany(static member => member.Member.PeerURLs);
         var hasTls = peerUrls.Any(static url => EndpointName.OfMember(url).IsTls);
         _mayHaveFolder = _installation == Installation.Package || (_installation == Installation.ByHand && hasTls);
+        var settings = cluster.Statuses.Select(static status => status.EffectiveSettings).ToList();
+        var isInUse = settings.Exists(static some =>
+            some is { IsQuotaOfCluster: true } or { IsAutoCompactionOfCluster: true }
+        );
+        var haveAllAnswered = cluster.Members.All(static member => member.HasAnswered);
         _hasClusterSettings =
-            cluster.Statuses.Any() && cluster.Statuses.All(static status => status.EffectiveSettings is not null);
+            settings.Count > 0 && settings.TrueForAll(static some => some is not null) && (isInUse || haveAllAnswered);
     }
 
     private enum Installation
@@ -150,7 +155,7 @@ internal sealed partial class Prescriptions
     /// <summary>The last step after making room.</summary>
     public string EndNoSpace =>
         _hasClusterSettings
-            ? "An alarm that a member has raised itself ends after a minute with room. `kvctl alarm disarm` ends any alarm at once."
+            ? "An alarm that a member has raised itself ends after a minute below 80 % of the quota and of the keys' memory, if the refused write fits. `kvctl alarm disarm` ends any alarm at once."
             : "Then run `kvctl alarm disarm`.";
 
     public string StartArchive => Set("--archive-url", "URL");
