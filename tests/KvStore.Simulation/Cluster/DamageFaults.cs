@@ -155,7 +155,10 @@ public sealed class DamageFaults
     /// </summary>
     internal void Heal()
     {
-        var hasSpareVoter = !Differing.IsInUse && _run.Active.All(static member => member.KnownVoters >= 3);
+        // A member that is behind still lists a voter that was removed, and is gone.
+        var active = _run.Active.Select(static member => member.Id).ToList();
+        var hasSpareVoter =
+            !Differing.IsInUse && _run.Active.All(member => member.KnownVoters.Count(active.Contains) >= 3);
         var left = hasSpareVoter ? _run.Active.FirstOrDefault(static member => member.Damage is not null) : null;
         if (left is not null)
             World.Sometimes("a member had to repair itself in a healed cluster");

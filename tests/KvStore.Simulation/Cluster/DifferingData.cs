@@ -33,6 +33,27 @@ internal sealed class DifferingData(NodeRun run)
 
     private static ReadOnlySpan<byte> Record => "mdiffers"u8;
 
+    /// <summary>
+    /// True if the leader is outvoted, and no majority exists without the voters that need its snapshot. The cluster
+    /// then stands still, because DAMAGE-8 forbids the only way on.
+    /// </summary>
+    public bool HasOnlyOutvotedDonor
+    {
+        get
+        {
+            if (run.Leader?.Node is not { IsOutvoted: true, Status: var status })
+                return false;
+            var refused = status.CatchUpReports.Where(static report =>
+                report.Problem == CatchUpProblem.LeaderSuspected
+            );
+            var voters = status
+                .Members.Where(static member => !member.IsLearner)
+                .Select(static voter => voter.Id)
+                .ToList();
+            return voters.Except(refused.Select(static report => report.Member)).Count() <= voters.Count / 2;
+        }
+    }
+
     private bool IsOddOutvoted =>
         _odd is { IsUp: true, Node.Status.Members: var members }
         && !_hasMoved

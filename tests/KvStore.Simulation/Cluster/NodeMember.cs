@@ -57,12 +57,15 @@ internal sealed class NodeMember : IReplies<Reply>
 
     public SimulatedDamage? Damage => StorePath is { } path ? Stores.DamageOf(path) : null;
 
-    /// <summary>The number of voters that the member's last node knew.</summary>
-    public int KnownVoters
+    /// <summary>The voters that the member's last node knew.</summary>
+    public IReadOnlyList<MemberId> KnownVoters
     {
-        get => Node?.Status.Members.Count(static member => !member.IsLearner) ?? field;
+        get =>
+            Node is { } node
+                ? [.. node.Status.Members.Where(static member => !member.IsLearner).Select(static voter => voter.Id)]
+                : field;
         private set;
-    }
+    } = [];
 
     public SimulatedProcess? Process { get; private set; }
 

@@ -343,8 +343,15 @@ public sealed class NodeRun
             World.Fail($"DAMAGE-3: a member keeps its damaged store: {Where()}");
         Must(() => _active.TrueForAll(m => m.IsUp), "not every member starts again");
         var before = History.Answered;
-        Must(() => History.Answered > before + 20, "the healed cluster does not answer");
+        bool NeedsOperator() => Damage is { Differing.HasOnlyOutvotedDonor: true };
+        Must(() => History.Answered > before + 20 || NeedsOperator(), "the healed cluster does not answer");
         Clients.Stop();
+        if (NeedsOperator())
+        {
+            World.Sometimes("only an outvoted member had the data for a majority");
+            return;
+        }
+
         Must(() => _operator.IsDone, "a member is not replaced or promoted for ever");
         Must(HasConverged, "the healed cluster does not converge");
         Damage?.Differing.End();
