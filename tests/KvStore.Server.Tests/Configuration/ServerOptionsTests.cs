@@ -30,6 +30,12 @@ public sealed class ServerOptionsTests
         options.Warnings.Should().Contain("environment variable ETCD_NAME is shadowed by the command-line flag");
     }
 
+    [Theory]
+    [InlineData("https://app.example,http://[::1]:8080,*", 0)]
+    [InlineData("https://app.example/,app.example,https://*.example", 3)]
+    public void Origin_ThatNoPageCanHave_IsAWarning(string origins, int warnings) =>
+        Read([$"--cors={origins}"]).Warnings.Should().HaveCount(warnings);
+
     [Fact]
     public void UnknownVariable_IsAWarning() =>
         Read([], ("ETCD_NO_SUCH", "1")).Warnings.Should().Contain("unrecognized environment variable ETCD_NO_SUCH");

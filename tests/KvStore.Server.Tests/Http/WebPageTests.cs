@@ -76,6 +76,13 @@ public sealed class WebPageTests
         await login.SendAsync("""{"name":"root","password":"secret"}""");
         (await login.ReceiveAsync()).Should().Contain("token");
 
+        using var page = new HttpClient { DefaultRequestHeaders = { { "Origin", Foreign } } };
+        foreach (var path in new[] { "/metrics", "/debug/vars" })
+        {
+            using var monitoring = await page.GetAsync(new Uri($"http://{member.Endpoint}{path}"));
+            monitoring.StatusCode.Should().Be(HttpStatusCode.Forbidden, "no login protects that page");
+        }
+
         await kvctl.SucceedAsync("--user=root:secret", "auth", "disable");
 
         await range.SendAsync("""{"key":"aw=="}""");

@@ -47,6 +47,7 @@ internal static class ServerOptionsReader
             FormerDataDirectory.Check(file, dataDirectory);
         var (heartbeat, election) = ReadTimes(settings);
         CheckFormerChoices(settings);
+        WarnOfUnmatchedOrigins(settings);
         var advertisePeer = ReadAdvertised(settings, InitialAdvertisePeerUrlsFlag, ListenPeerUrlsFlag);
         var walDirectory = ReadDirectory(settings, WalDirFlag);
         var joins = ReadJoins(settings);
@@ -168,6 +169,18 @@ internal static class ServerOptionsReader
             },
         };
         return options with { AutoStart = AutoStartSettings.Read(settings, options) };
+    }
+
+    /// <summary>etcd accepts any text, so such a value is no error.</summary>
+    private static void WarnOfUnmatchedOrigins(Settings settings)
+    {
+        foreach (var origin in settings.Get(CorsFlag).Except(["*", "null", ""]))
+        {
+            if (origin.Split("://") is not [_, var host] || host.AsSpan().ContainsAny('/', '*'))
+                settings.Warn(
+                    $"--cors: no page has the origin {origin}; write it as https://HOST or https://HOST:PORT"
+                );
+        }
     }
 
     /// <summary>Null for an empty value, as from an unset shell variable. etcd then uses the default, too.</summary>

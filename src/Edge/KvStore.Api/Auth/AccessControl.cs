@@ -59,7 +59,9 @@ public sealed class AccessControl(EtcdServices services, AccessOptions options)
         if (options.Origins.Contains(Any) || options.Origins.Contains(origin) || !IsOfForeignPage(http, origin))
             return next(http);
         var isExcludedByList = options.Origins.Count > 0 && origin.Length > 0;
-        if (_identities.Table.IsEnabled && !isExcludedByList)
+        // These show flags, peers and prefixes, and ask for no login.
+        var isMonitoring = http.Request.Path.Value is "/metrics" or "/debug/vars";
+        if (_identities.Table.IsEnabled && !isExcludedByList && !isMonitoring)
         {
             WebPages.RequireLogin(http);
             return next(http);

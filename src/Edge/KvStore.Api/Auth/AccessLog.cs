@@ -28,16 +28,18 @@ internal sealed class AccessLog(TimeProvider time, ILogger logger)
         if (http.Request.Headers.Origin is [{ } origin, ..])
             fields.Add(("origin", Shortened(origin)));
         fields.Add(("reason", reason.ToString()));
-        if (AdviceFor(reason) is { } advice)
+        if (AdviceFor(reason, hasName: certificate.Length > 0) is { } advice)
             fields.Add(("advice", advice));
         fields.Add(("refused", refused));
         var isOfLogin = reason is not (AuthRefusalReason.PermissionDenied or AuthRefusalReason.ForeignWebPage);
         logger.Warn(isOfLogin ? "invalid authentication was requested" : "access was denied", [.. fields]);
     }
 
-    private static string? AdviceFor(AuthRefusalReason reason) =>
+    private static string? AdviceFor(AuthRefusalReason reason, bool hasName) =>
         reason switch
         {
+            AuthRefusalReason.CertificateNotListed when !hasName =>
+                "log in with a password; --json-cert-users can list only a certificate with a common name",
             AuthRefusalReason.CertificateNotListed =>
                 "log in with a password, or add the certificate's common name to --json-cert-users unless it is a proxy's",
             AuthRefusalReason.ForeignWebPage => "if you trust the page, add its origin to --cors",
