@@ -247,6 +247,22 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
             .And.EndWith(" on m2, m3.");
 
     [Theory]
+    [InlineData("0.2.2084", "A release after 0.2.2174 refuses")]
+    [InlineData("0.2.2174", "Finish the upgrade")]
+    public void Upgrade_IsToBeFinished_UnlessTheMembersRefuseEachOther(string release, string expected)
+    {
+        ExaminedMember Running(ulong id, string some)
+        {
+            var page = Regex.Replace(_page, "(?m)^kvstore_build_info.*", $"kvstore_build_info{{release=\"{some}\"}} 1");
+            return Listed(id, isUp: true) with { Reading = Sound(id) with { Metrics = new MetricsPage(page) } };
+        }
+
+        var found = JudgeListed(Running(1, "0.3.9000"), Running(2, release), Running(3, release));
+
+        AdviceOf(found, "MixedReleases").Should().StartWith(expected);
+    }
+
+    [Theory]
     [InlineData("https://m.example:2379", "https://m.example:2380", true, false, "")]
     [InlineData("https://m.example:2379", "https://m.example:2380", false, true, "")]
     [InlineData("https://m.example:2379", "https://m.example:2380", false, false, "Warning NoAuthentication")]
@@ -289,6 +305,19 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
     public void SpaceLow_NamesWhatFillsTheQuota(string part, string expected)
     {
         var full = Sound(1) with { Metrics = Page(Started(1), ($"{SpaceChecks.QuotaUse}{{part=\"{part}\"}}", 9e8)) };
+        full.Status!.DbSize = full.Status.DbSizeInUse = 950_000_000;
+
+        AdviceOf(Judge(full), "SpaceLow").Should().StartWith(expected);
+    }
+
+    [Theory]
+    [InlineData(3e8, "Old versions take 300 MB")]
+    [InlineData(1e8, "Live keys take 850 MB")]
+    public void SpaceLow_AdvisesDeletingKeys_OnlyIfACompactionIsNotEnough(double oldBytes, string expected)
+    {
+        var old = ($"{SpaceChecks.QuotaUse}{{part=\"old_versions\"}}", oldBytes);
+        var live = ($"{SpaceChecks.QuotaUse}{{part=\"live_keys\"}}", 9.5e8 - oldBytes);
+        var full = Sound(1) with { Metrics = Page(Started(1), old, live) };
         full.Status!.DbSize = full.Status.DbSizeInUse = 950_000_000;
 
         AdviceOf(Judge(full), "SpaceLow").Should().StartWith(expected);

@@ -24,6 +24,7 @@ public sealed class EnvironmentFileTests
     [InlineData("A=\"b\nC=\"d\"", "b\nC=d\"", "is not closed")]
     [InlineData("export A=b", null, "is not the name of a variable")]
     [InlineData("\uFEFFA=b", null, "byte order mark")]
+    [InlineData("\uFEFF# a comment", null, "byte order mark")]
     [InlineData("A: b", null, "ignores a line without")]
     [InlineData("# c \\\nA=b", "b", "ends with a backslash")]
     public void Line_IsReadAsSystemdDoes(string text, string? value, string problem)

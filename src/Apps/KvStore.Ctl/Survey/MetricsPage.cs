@@ -30,6 +30,13 @@ internal sealed partial class MetricsPage(string text)
             _ => $"etcd {All("etcd_server_version").FirstOrDefault()?.Label("server_version")}",
         };
 
+    /// <summary>True for a release of KvStore that today's members refuse.</summary>
+    public bool IsOfTooOldRelease =>
+        All("kvstore_build_info").FirstOrDefault() is { } build
+            ? Version.TryParse(build.Label("release"), out var release)
+                && release < Version.Parse(Platform.PeerReleases.Oldest)
+            : Value("go_goroutines") is null;
+
     public IEnumerable<MetricSample> All(string name) => _samples[name];
 
     public double? Value(string name) => _samples[name].FirstOrDefault()?.Value;

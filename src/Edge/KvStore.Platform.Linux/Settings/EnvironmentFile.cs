@@ -13,6 +13,9 @@ public sealed class EnvironmentFile
     /// <summary>The largest file that is read. Linux allows a program less than this for all its variables.</summary>
     private const int BytesMax = 4 * 1024 * 1024;
 
+    private const string MarkedLine =
+        "systemd ignores this line, because it begins with a byte order mark; save the file as UTF-8 without one";
+
     private const string EscapedInQuotes = "\"\\`$";
 
     private readonly List<(string Name, int Start, int End)> _assignments = [];
@@ -95,7 +98,10 @@ public sealed class EnvironmentFile
         var equals = Text.IndexOf('=', start, end - start);
         if (equals < 0)
         {
-            Note(start, "systemd ignores a line without \"=\"; write NAME=value");
+            Note(
+                start,
+                Text[start] == '\uFEFF' ? MarkedLine : "systemd ignores a line without \"=\"; write NAME=value"
+            );
             return end;
         }
 
@@ -107,7 +113,7 @@ public sealed class EnvironmentFile
             Note(
                 start,
                 name.StartsWith('\uFEFF')
-                    ? "systemd ignores this line, because it begins with a byte order mark; save the file as UTF-8 without one"
+                    ? MarkedLine
                     : $"systemd ignores this line, because \"{name}\" is not the name of a variable; write NAME=value"
             );
             return at;

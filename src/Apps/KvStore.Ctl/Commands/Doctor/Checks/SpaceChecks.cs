@@ -53,6 +53,10 @@ internal static class SpaceChecks
             return $"The quota has room ({Use(fullest)}).";
         if (fullest?.Metrics?.All(QuotaUse).MaxBy(static part => part.Value) is not { } largest)
             return advice.MakeRoom;
+        // Nobody should delete keys if a compaction alone makes room.
+        var old = fullest.Metrics.All(QuotaUse).FirstOrDefault(static part => part.Label("part") == "old_versions");
+        if (old is not null && Fill(fullest) - (old.Value / fullest.QuotaBytes) <= AlarmWithdrawal.FillMax)
+            largest = old;
         var taken = Bytes(largest.Value);
         return largest.Label("part") switch
         {
