@@ -39,7 +39,9 @@ public sealed class Applier
     private long _leasesGranted;
     private long _leasesRevoked;
 
-    /// <summary>Loads leases, members, alarms, limits, settings and users from the store of <paramref name="keys"/>.</summary>
+    /// <summary>
+    /// Loads leases, members, alarms, limits, settings and users from the store of <paramref name="keys"/>.
+    /// </summary>
     public Applier(MvccStore keys, IOrderedStore store, ApplierOptions options, ITraceSink trace)
     {
         Check.That(options.ResponseBytesMax > 0, "ResponseBytesMax is positive");

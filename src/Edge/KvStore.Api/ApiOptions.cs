@@ -62,7 +62,9 @@ public sealed record ApiOptions
     /// <summary>--auto-compaction-mode and --auto-compaction-retention.</summary>
     public CompactionRetention AutoCompaction { get; init; }
 
-    /// <summary>Measures the free space on the disk of the data directory. The result is null if it is unknown.</summary>
+    /// <summary>
+    /// Measures the free space on the disk of the data directory. The result is null if it is unknown.
+    /// </summary>
     public Func<Task<long?>> MeasureFreeBytes { get; init; } = static () => Task.FromResult<long?>(long.MaxValue);
 
     /// <summary>

@@ -5,7 +5,9 @@ using KvStore.TestServer;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>Counts the calls of locks by their spans. It runs alone, because a listener changes all calls of the process.</summary>
+/// <summary>
+/// Counts the calls of locks by their spans. It runs alone, because a listener changes all calls of the process.
+/// </summary>
 [Collection(nameof(LockCostTests))]
 [CollectionDefinition(nameof(LockCostTests), DisableParallelization = true)]
 public sealed class LockCostTests : IDisposable

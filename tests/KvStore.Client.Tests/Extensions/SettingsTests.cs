@@ -43,7 +43,9 @@ public sealed class SettingsTests
         }
     }
 
-    /// <summary>The binder finds no properties in a native program. Only `BindKvStore`, which warns of that, uses it.</summary>
+    /// <summary>
+    /// The binder finds no properties in a native program. Only `BindKvStore`, which warns of that, uses it.
+    /// </summary>
     [Fact]
     public void Packages_DoNotBindTheClientsOptionsByReflection()
     {

@@ -44,7 +44,9 @@ public sealed class WriteOnceLinkTests(Members members)
         wire.Stolen.Should().Be(12);
     }
 
-    /// <summary>The request that the link has held back is replayed, because a closed connection might drop it.</summary>
+    /// <summary>
+    /// The request that the link has held back is replayed, because a closed connection might drop it.
+    /// </summary>
     [Theory]
     [MemberData(nameof(Both))]
     public async Task AbandonedWrite_NeverLandsAfterALaterOne(string which)

@@ -9,7 +9,9 @@ namespace KvStore.Simulation;
 /// <summary>Renders as text, for comparisons, all state that an archive promises to restore.</summary>
 public static class StateText
 {
-    /// <summary>The revisions, HashKV, and every row of the tables of users, roles, limits, settings and leases.</summary>
+    /// <summary>
+    /// The revisions, HashKV, and every row of the tables of users, roles, limits, settings and leases.
+    /// </summary>
     public static string Of(MvccView view, IOrderedStore store)
     {
         var hash = view.BeginHash(Revision.Zero);

@@ -111,7 +111,9 @@ public sealed class SimulatedDisk : IFileSystem
     /// <summary>Copies the files as a process sees them. All of the copy is durable.</summary>
     public SimulatedDisk Copy() => CopyWith(_prng.Fork());
 
-    /// <summary>As <see cref="Copy"/>, for a checker: it draws no random number, so it leaves the run as it is.</summary>
+    /// <summary>
+    /// As <see cref="Copy"/>, for a checker: it draws no random number, so it leaves the run as it is.
+    /// </summary>
     public SimulatedDisk View() => CopyWith(new Prng(0));
 
     private SimulatedDisk CopyWith(Prng prng)

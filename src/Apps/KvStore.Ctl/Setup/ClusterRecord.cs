@@ -23,7 +23,9 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
     /// <summary>All members, with the read replicas, as a joining member needs them.</summary>
     public string InitialCluster => ListOf(Members);
 
-    /// <summary>The members that a restore makes read replicas. If all voters are lost, these take their place.</summary>
+    /// <summary>
+    /// The members that a restore makes read replicas. If all voters are lost, these take their place.
+    /// </summary>
     public List<RecordedMember> RestoredReplicas =>
         Members.TrueForAll(static member => member.IsReadReplica)
             ? []

@@ -6,7 +6,9 @@ using KvStore.Platform.Linux;
 
 namespace KvStore.Ctl;
 
-/// <summary>The file that `cluster restore` writes and `member restore` reads: a plan and its data (ADR 0051).</summary>
+/// <summary>
+/// The file that `cluster restore` writes and `member restore` reads: a plan and its data (ADR 0051).
+/// </summary>
 /// <remarks>
 /// <code>
 /// "kvstore restore\n"

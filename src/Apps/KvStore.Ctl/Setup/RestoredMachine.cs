@@ -5,7 +5,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Ctl;
 
-/// <summary>What a restore leaves beside a member's settings, for the day on which its data directory is lost.</summary>
+/// <summary>
+/// What a restore leaves beside a member's settings, for the day on which its data directory is lost.
+/// </summary>
 [SupportedOSPlatform("linux")]
 internal sealed class RestoredMachine(ConfigDirectory directory)
 {
@@ -34,7 +36,9 @@ internal sealed class RestoredMachine(ConfigDirectory directory)
         }
     }
 
-    /// <summary>Keeps the member from founding an empty cluster. The state `auto` has rules of its own for that.</summary>
+    /// <summary>
+    /// Keeps the member from founding an empty cluster. The state `auto` has rules of its own for that.
+    /// </summary>
     public void ForbidFounding()
     {
         if (new MemberSettings(directory.Settings)[StateVariable] is null or "new")

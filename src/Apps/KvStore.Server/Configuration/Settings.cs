@@ -20,7 +20,9 @@ internal sealed class Settings
 
     public string? ConfigFilePath { get; private set; }
 
-    /// <summary>Bitnami's variable that asks for authentication, if it is set. KvStore creates no user from it.</summary>
+    /// <summary>
+    /// Bitnami's variable that asks for authentication, if it is set. KvStore creates no user from it.
+    /// </summary>
     public string? RootPasswordVariable { get; private init; }
 
     public FeatureGates Gates { get; private set; } = FeatureGates.Read("", out _);

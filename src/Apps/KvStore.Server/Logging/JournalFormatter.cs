@@ -5,8 +5,8 @@ using Serilog.Formatting;
 namespace KvStore.Server;
 
 /// <summary>
-/// Puts the syslog priority before each line, as in &lt;4&gt;. systemd's journal removes this prefix, and files the line
-/// under that priority (sd-daemon(3)).
+/// Puts the syslog priority before each line, as in &lt;4&gt;. systemd's journal removes this prefix, and files the
+/// line under that priority (sd-daemon(3)).
 /// </summary>
 internal sealed class JournalFormatter(ITextFormatter inner) : ITextFormatter
 {

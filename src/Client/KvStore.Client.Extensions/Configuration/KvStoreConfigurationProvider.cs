@@ -78,7 +78,9 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
             Report(failure, isNew);
     }
 
-    /// <summary>Sets a value in this process only. It lasts until its key changes, or all keys are loaded again.</summary>
+    /// <summary>
+    /// Sets a value in this process only. It lasts until its key changes, or all keys are loaded again.
+    /// </summary>
     public override void Set(string key, string? value)
     {
         lock (_gate)

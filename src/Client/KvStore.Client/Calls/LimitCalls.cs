@@ -13,7 +13,9 @@ public sealed class LimitCalls
 
     internal LimitCalls(CallSender sender) => _sender = sender;
 
-    /// <summary>Creates the limit of a prefix, or changes the values that the request sets. 0 means unlimited.</summary>
+    /// <summary>
+    /// Creates the limit of a prefix, or changes the values that the request sets. 0 means unlimited.
+    /// </summary>
     public Task<LimitSetResponse> SetAsync(LimitSetRequest request, CancellationToken cancellationToken = default) =>
         _sender.WriteAsync(Service + "LimitSet", request, LimitSetResponse.Parser, cancellationToken);
 

@@ -149,7 +149,9 @@ public sealed class Session : IKvSession
         }
     }
 
-    /// <summary>Whether the session has released its key with this creation revision, and may delete it .</summary>
+    /// <summary>
+    /// Whether the session has released its key with this creation revision, and may delete it.
+    /// </summary>
     internal bool TryCondemnReleased(KvBytes queueName, long created)
     {
         lock (_places)

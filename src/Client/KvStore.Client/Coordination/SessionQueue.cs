@@ -33,7 +33,9 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
     /// </summary>
     private static readonly TimeSpan _recheckPeriod = TimeSpan.FromSeconds(15);
 
-    /// <summary>Caps that multiple at ten minutes, because the queue may have become short. The value is a guess.</summary>
+    /// <summary>
+    /// Caps that multiple at ten minutes, because the queue may have become short. The value is a guess.
+    /// </summary>
     private const int RecheckPeriodsMax = 40;
 
     private readonly KvCalls _kv = session.Client.Kv;

@@ -12,7 +12,9 @@ namespace KvStore.Client;
 /// </summary>
 public sealed class LocalCopy : IAsyncDisposable
 {
-    /// <summary>How long a wait for a revision first relies on the watch, whose events take about a millisecond.</summary>
+    /// <summary>
+    /// How long a wait for a revision first relies on the watch, whose events take about a millisecond.
+    /// </summary>
     private static readonly TimeSpan _watchPatience = TimeSpan.FromMilliseconds(25);
 
     // Never disposed, so that DisposeAsync can be called again. It holds no timer.

@@ -20,7 +20,9 @@ internal readonly record struct Marker(ByteString Key, long Revision)
     /// <summary>The marker's key in the answer to a request of this type whose condition did not hold.</summary>
     public static KeyValue? FoundIn(TxnResponse failed) => failed.Responses[0].ResponseRange.Kvs.FirstOrDefault();
 
-    /// <summary>Extracts the answer to the caller's write from the answer to a successful <see cref="Guard"/>.</summary>
+    /// <summary>
+    /// Extracts the answer to the caller's write from the answer to a successful <see cref="Guard"/>.
+    /// </summary>
     public static TxnResponse Unwrap(TxnRequest write, TxnResponse guarded)
     {
         var answer = IsUnconditional(write) ? guarded : guarded.Responses[0].ResponseTxn;

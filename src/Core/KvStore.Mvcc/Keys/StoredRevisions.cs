@@ -76,7 +76,9 @@ public static class StoredRevisions
             MetaRecords.ReadRevision(store, MetaRecords.FinishedKey)
         );
 
-    /// <summary>The store's revision, without loading its index. A store scans only forwards, so this bisects.</summary>
+    /// <summary>
+    /// The store's revision, without loading its index. A store scans only forwards, so this bisects.
+    /// </summary>
     public static Revision ReadCurrent(IOrderedStore store)
     {
         var reached = Math.Max(1, ReadCompaction(store).Scheduled.Value);
