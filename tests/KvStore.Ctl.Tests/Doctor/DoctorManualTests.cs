@@ -64,7 +64,7 @@ public sealed class DoctorManualTests
     {
         var commands = Regex
             .Matches(_checks, "`kvctl ([^`]+)`")
-            .Select(static command => command.Groups[1].Value.Split(' '))
+            .Select(static command => command.Groups[1].Value.Replace("SIZE", "8GiB").Split(' '))
             .ToList();
         commands
             .Should()

@@ -31,7 +31,11 @@ public sealed partial class OneRestoreTests : IDisposable
         await RestoreWithKillsAsync();
         await ExpectOnAllAsync("saved", above: seen);
 
+        // The new history can be restored only from its first base on.
         await UntilArchivedAsync("saved");
+        await Until.TrueAsync(async () =>
+            (await _machine.AttemptAsync([.. _machine.At("a"), "archive", "verify", Archive])).ExitCode == 0
+        );
         var wanted = await PutAsync("archived");
         seen = await PutAsync("mistake");
         await UntilArchivedAsync("mistake");

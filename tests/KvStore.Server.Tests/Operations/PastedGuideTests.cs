@@ -11,7 +11,7 @@ public sealed class PastedGuideTests : IDisposable
 {
     private const string Variables = """
         NEW=member4 ADDRESS=10.0.0.4 OLD=member3 NAME=n TARGET=3.6.0 ROOT_PASSWORD=p BACKUP_PASSWORD=p PACKAGE=new.deb BACKUP=/dev/null
-        KVCTL_ENDPOINTS=e
+        KVCTL_ENDPOINTS=e QUOTA=8GiB
         """;
 
     /// <summary>

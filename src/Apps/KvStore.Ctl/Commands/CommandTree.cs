@@ -23,7 +23,7 @@ internal static class CommandTree
             ),
             new("Leases and locks", [LeaseCommands.Group, LockCommand.Definition, ElectCommand.Definition]),
             new(
-                "Health",
+                "Health and performance",
                 [
                     StatusCommand.Definition,
                     DoctorCommand.Definition,
@@ -31,6 +31,8 @@ internal static class CommandTree
                     ConsoleCommand.Definition,
                     EndpointCommands.Group,
                     AlarmCommands.Group,
+                    BenchCommands.Group,
+                    CheckCommands.Group,
                 ]
             ),
             new(
@@ -60,7 +62,6 @@ internal static class CommandTree
                     DowngradeCommands.Group,
                 ]
             ),
-            new("Performance", [BenchCommands.Group, CheckCommands.Group]),
             new(
                 "This program",
                 [HelpCommand.Definition, OptionsCommand.Definition, VersionCommand.Definition, CompletionCommands.Group]

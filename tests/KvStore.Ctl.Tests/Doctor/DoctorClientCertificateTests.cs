@@ -1,0 +1,26 @@
+using KvStore.Testing;
+using static KvStore.Ctl.Tests.Consultation;
+
+namespace KvStore.Ctl.Tests;
+
+[Trait("Tier", "e2e")]
+public sealed class DoctorClientCertificateTests
+{
+    [Fact]
+    public async Task Doctor_AfterAClientHasConnectedWithAnExpiringCertificate_NamesIt()
+    {
+        using var cluster = await ProcessCluster.StartWithTlsAsync(1);
+        var script = Path.Combine(Checkout.Root, "deploy/certs/make-certs.sh");
+        string[] words = ["KVSTORE_CERT_DAYS=5", script, cluster.Certificates, "client", "shop"];
+        (await ChildProcess.RunAsync("env", words)).ExitCode.Should().Be(0);
+        var url = cluster.Url(cluster.Members[0]);
+        var shop = Kvctl.At(url).With(TestCertificates.CtlFlags(cluster.Certificates, "shop"));
+        string[] tls = [.. TestCertificates.CtlFlags(cluster.Certificates, "client")];
+        await UntilAsync([], url, $"{Open},{Slow}", tls);
+
+        await shop.SucceedAsync("put", "key", "value");
+
+        var found = await UntilAsync(["ClientCertificateExpires"], url, $"{Open},{Slow}", tls);
+        found.TextOf("ClientCertificateExpires").Should().Contain("\"shop\"");
+    }
+}
