@@ -26,7 +26,7 @@ internal sealed partial class Prescriptions
     /// </summary>
     private readonly bool _mayHaveFolder;
 
-    /// <summary>Whether the cluster can take settings: all members know them, and the first one needs them all.</summary>
+    /// <summary>Whether the cluster can take settings: all members know them, and the first needs them all.</summary>
     private readonly bool _hasClusterSettings;
 
     public Prescriptions(ExaminedCluster cluster)
