@@ -25,17 +25,14 @@ public sealed partial class OneRestoreTests : IDisposable
     public async Task ThreeMembers_FromABackupAndFromTheArchive_WithOneKilled_GetTheSameData()
     {
         await CreateAsync("a", "b", "c");
+        await UntilBaseAsync();
         var seen = await PutAsync("later");
 
         await _machine.RunAsync(Prepare(Backup));
         await RestoreWithKillsAsync();
         await ExpectOnAllAsync("saved", above: seen);
 
-        // The new history can be restored only from its first base on.
-        await UntilArchivedAsync("saved");
-        await Until.TrueAsync(async () =>
-            (await _machine.AttemptAsync([.. _machine.At("a"), "archive", "verify", Archive])).ExitCode == 0
-        );
+        await UntilBaseAsync();
         var wanted = await PutAsync("archived");
         seen = await PutAsync("mistake");
         await UntilArchivedAsync("mistake");
@@ -258,6 +255,14 @@ public sealed partial class OneRestoreTests : IDisposable
     private Task<string> AtFirstAsync(params string[] words) => _machine.RunAsync([.. _machine.At("a"), .. words]);
 
     private async Task<long> PutAsync(string value) => RevisionIn(await AtFirstAsync("put", "k", value, "-w=fields"));
+
+    /// <summary>A history that ends before its first base cannot be restored, so `archive verify` would fail.</summary>
+    private Task UntilBaseAsync() =>
+        Until.TrueAsync(() =>
+            Array.Exists(_members, static member =>
+                member.Process.Errors.Contains("wrote a base", StringComparison.Ordinal)
+            )
+        );
 
     private Task UntilArchivedAsync(string value) =>
         Until.TrueAsync(async () =>
