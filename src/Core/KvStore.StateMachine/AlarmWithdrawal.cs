@@ -29,7 +29,7 @@ public sealed class AlarmWithdrawal
 
 /// <summary>The state of one member's space.</summary>
 /// <param name="Origin">Who has raised the NOSPACE alarm that names the member; `Other` if there is none.</param>
-/// <param name="Quota">The quota in force.</param>
+/// <param name="Quota">The effective quota.</param>
 /// <param name="UsedBytes">The size of the database.</param>
 /// <param name="KeyFill">The part of their memory that the keys use.</param>
 /// <param name="Refused">The write that the quota has refused last.</param>

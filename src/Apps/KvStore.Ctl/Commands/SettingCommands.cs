@@ -27,7 +27,7 @@ internal static class SettingCommands
             MayBeShortened = false,
         };
         group.Add(
-            new CtlCommand("list", "Lists the settings in force, and where they come from")
+            new CtlCommand("list", "Lists the effective settings, and where they come from")
             {
                 Example = "-w json",
                 Effect = Effect.Reads,

@@ -2,7 +2,7 @@ using KvStore.Protocol.Settings;
 
 namespace KvStore.Ctl;
 
-/// <summary>The words for the quota and the automatic compaction in force, which all tools share.</summary>
+/// <summary>The words for the effective quota and automatic compaction, which all tools share.</summary>
 internal static class SettingText
 {
     public static string QuotaOf(EffectiveSettings settings) =>

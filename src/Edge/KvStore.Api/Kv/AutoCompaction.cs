@@ -9,7 +9,7 @@ using Microsoft.Extensions.Logging;
 namespace KvStore.Api;
 
 /// <summary>
-/// Runs automatic compactions with the retention in force. The leader proposes each as an ordinary compaction, which
+/// Runs automatic compactions with the effective retention. The leader proposes each as an ordinary compaction, which
 /// all members apply.
 /// </summary>
 public sealed class AutoCompaction(IKvNode node, NodeCalls calls, SettingsInForce settings, ApiOptions options)

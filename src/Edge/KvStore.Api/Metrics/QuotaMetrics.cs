@@ -3,7 +3,7 @@ using KvStore.StateMachine;
 
 namespace KvStore.Api;
 
-/// <summary>Publishes the quota and the automatic compaction in force, and what takes the quota.</summary>
+/// <summary>Publishes the effective quota and automatic compaction, and what takes the quota.</summary>
 public sealed class QuotaMetrics(IKvNode node, SettingsInForce settings)
 {
     /// <summary>About what a stored version has besides its key and value: lengths, revisions and a lease.</summary>
