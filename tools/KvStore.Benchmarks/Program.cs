@@ -13,6 +13,9 @@ try
         ["--server", var server, "overload", .. var rest] => await new OverloadComparison(
             OverloadOptions.Parse(server, rest)
         ).RunAsync(),
+        ["--server", var server, "calls", .. var rest] => await new CallsComparison(
+            CallsOptions.Parse(server, rest)
+        ).RunAsync(Console.Out),
         ["--server", var server, "disk", .. var rest] => await CompareOnVolumesAsync(DiskOptions.Parse(server, rest)),
         _ => await CompareAsync(BenchmarkOptions.Parse(words)),
     };

@@ -1,3 +1,4 @@
+using KvStore.Benchmarks;
 using KvStore.Grpc.Client;
 using KvStore.Primitives;
 

@@ -27,12 +27,24 @@ internal sealed class BatchPutWorkload(KeySpace keys, CallOptions options) : IWo
     /// </summary>
     public int[]? Order { get; init; }
 
+    /// <summary>The lease of all keys; 0 for none.</summary>
+    public long Lease { get; init; }
+
     public string Name => "batches of puts";
 
     /// <summary>The number of calls that write every key once.</summary>
     public long Calls => (keys.Count + Puts - 1) / Puts;
 
-    private int Puts => Math.Clamp(BatchBytes / Math.Max(1, keys.ValueBytes), 1, PutsMax);
+    /// <summary>The puts of a full transaction.</summary>
+    public int Puts => Math.Clamp(BatchBytes / Math.Max(1, keys.ValueBytes), 1, PutsMax);
+
+    /// <summary>An <see cref="Order"/> that scatters neighbouring keys over the store's history.</summary>
+    public static int[] RandomOrder(KeySpace keys, int seed)
+    {
+        var order = Enumerable.Range(0, (int)keys.Count).ToArray();
+        new Random(seed).Shuffle(order);
+        return order;
+    }
 
     public ILoadClient ClientOf(int number, LoadPlan plan, Prng random) =>
         new UnaryClient(plan.ChannelOf(number), options, () =>
@@ -47,7 +59,12 @@ internal sealed class BatchPutWorkload(KeySpace keys, CallOptions options) : IWo
             request.Success.Add(
                 new RequestOp
                 {
-                    RequestPut = new PutRequest { Key = keys.Key(Order?[key] ?? key), Value = keys.Value(random) },
+                    RequestPut = new PutRequest
+                    {
+                        Key = keys.Key(Order?[key] ?? key),
+                        Value = keys.Value(random),
+                        Lease = Lease,
+                    },
                 }
             );
         return request.ToByteArray();

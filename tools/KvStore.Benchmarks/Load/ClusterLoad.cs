@@ -43,6 +43,28 @@ internal static class ClusterLoad
         return Of(result.Events, cpu, run) with { Failures = result.Missing + result.Puts.Failures.Values.Sum() };
     }
 
+    /// <summary>Makes this many calls, which must all succeed; the time that they took.</summary>
+    public static async Task<TimeSpan> CompleteAsync(
+        IWorkload workload,
+        IReadOnlyList<GrpcChannel> channels,
+        int clients,
+        long calls
+    )
+    {
+        var plan = new LoadPlan
+        {
+            Channels = channels,
+            Clients = clients,
+            Total = calls,
+        };
+        var result = await new LoadRun(workload, plan).RunAsync(CancellationToken.None);
+        return result.Done == calls
+            ? TimeSpan.FromSeconds(result.Seconds)
+            : throw new InvalidOperationException(
+                $"only {result.Done} of {calls} calls were done: {string.Join("; ", result.Failures.Keys)}"
+            );
+    }
+
     public static Measurement Of(LoadResult result, CpuMeter cpu, RowRun run) =>
         new Measurement
         {

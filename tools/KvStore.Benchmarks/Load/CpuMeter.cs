@@ -1,17 +1,20 @@
 namespace KvStore.Benchmarks;
 
-/// <summary>Processor time of a cluster's members between the begin and the end of measuring.</summary>
-internal sealed class CpuMeter(MeasuredCluster cluster)
+/// <summary>The processor time that a clock counts between the begin and the end of measuring.</summary>
+internal sealed class CpuMeter(Func<TimeSpan> clock)
 {
     private TimeSpan _before;
     private TimeSpan _spent;
 
+    public CpuMeter(MeasuredCluster cluster)
+        : this(cluster.CpuTime) { }
+
     public void Note(bool begins)
     {
         if (begins)
-            _before = cluster.CpuTime();
+            _before = clock();
         else
-            _spent = cluster.CpuTime() - _before;
+            _spent = clock() - _before;
     }
 
     public double MicrosFor(long operations) => _spent.TotalMicroseconds / Math.Max(operations, 1);

@@ -61,12 +61,12 @@ internal static class StoreAging
     /// Each call writes one key. etcd keeps its last 15,000 entries in memory, and replays up to 10,000 at a start, so
     /// large transactions would burden it as no usual load does.
     /// </summary>
-    private static BatchPutWorkload Scattered(KeySpace keys, int seed)
-    {
-        var order = Enumerable.Range(0, (int)keys.Count).ToArray();
-        new Random(seed).Shuffle(order);
-        return new BatchPutWorkload(keys, ClusterLoad.Options) { BatchBytes = keys.ValueBytes, Order = order };
-    }
+    private static BatchPutWorkload Scattered(KeySpace keys, int seed) =>
+        new(keys, ClusterLoad.Options)
+        {
+            BatchBytes = keys.ValueBytes,
+            Order = BatchPutWorkload.RandomOrder(keys, seed),
+        };
 
     private static async Task<long> RevisionAsync(GrpcChannel channel, KeySpace keys)
     {

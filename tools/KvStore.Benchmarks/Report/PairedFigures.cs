@@ -3,12 +3,16 @@ using System.Globalization;
 namespace KvStore.Benchmarks;
 
 /// <summary>One kind of figure from both sides' turns. A turn that broke off has none.</summary>
-internal sealed class PairedFigures(IReadOnlyList<Turn> turns, Func<Measurement, double?> figureOf)
+internal sealed class PairedFigures(
+    IReadOnlyList<Turn> turns,
+    Func<Measurement, double?> figureOf,
+    Side otherSide = Side.Etcd
+)
 {
     public const string None = "–";
 
     /// <summary>The median of etcd, or of the earlier release.</summary>
-    public double? Other => MedianOf(Side.Etcd);
+    public double? Other => MedianOf(otherSide);
 
     public double? Ours => MedianOf(Side.Ours);
 
@@ -23,7 +27,7 @@ internal sealed class PairedFigures(IReadOnlyList<Turn> turns, Func<Measurement,
         {
             if (Other is not > 0 || Ours is null)
                 return None;
-            var other = ByRound(Side.Etcd);
+            var other = ByRound(otherSide);
             var paired = ByRound(Side.Ours).Where(ours => other.GetValueOrDefault(ours.Key) > 0);
             var ratios = paired.Select(ours => ours.Value / other[ours.Key]).ToList();
             var range = ratios.Count > 1 ? $" ({Format(ratios.Min())} to {Format(ratios.Max())})" : "";

@@ -53,6 +53,23 @@ internal sealed class Certificates
         return new Certificates(folder);
     }
 
+    /// <summary>Makes a client certificate without a common name, as the gRPC proxy needs it for the members.</summary>
+    public async Task<(string CertificateFile, string KeyFile)> MakeNamelessAsync()
+    {
+        var certificate = Path.Combine(_folder, "nameless.crt");
+        var key = Path.Combine(_folder, "nameless.key");
+        string[] issuer = ["-CA", CaFile, "-CAkey", Path.Combine(_folder, "ca.key")];
+        string[] newKey = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc", "-keyout", key];
+        string[] extensions = ["-addext", "basicConstraints=CA:FALSE", "-addext", "extendedKeyUsage=clientAuth"];
+        var made = await ChildProcess.RunAsync(
+            "openssl",
+            ["req", "-x509", "-subj", "/O=proxy", .. issuer, .. newKey, .. extensions, "-out", certificate]
+        );
+        return made.ExitCode == 0
+            ? (certificate, key)
+            : throw new InvalidOperationException($"openssl made no certificate: {made.Errors}");
+    }
+
     public HttpClient CreateHttpClient() =>
         new(new SocketsHttpHandler { UseProxy = false, SslOptions = CreateSslOptions() });
 

@@ -5,7 +5,7 @@ using KvStore.Testing;
 
 namespace KvStore.Benchmarks;
 
-/// <summary>A fresh cluster of one side on loopback, whose processor time and memory are read from /proc.</summary>
+/// <summary>A fresh cluster of one side on loopback, whose processor time and memory are measured.</summary>
 internal sealed class MeasuredCluster : IDisposable
 {
     /// <summary>In a second of rest, the volumes write no more than this: a little for their journals.</summary>
@@ -175,29 +175,21 @@ internal sealed class MeasuredCluster : IDisposable
     public async Task<TimeSpan> CompleteAsync(IWorkload workload, int clients, long calls)
     {
         using var channels = new Channels(this, connections: 20, members: 1);
-        var plan = new LoadPlan
-        {
-            Channels = channels.All,
-            Clients = clients,
-            Total = calls,
-        };
-        var result = await new LoadRun(workload, plan).RunAsync(CancellationToken.None);
-        return result.Done == calls
-            ? TimeSpan.FromSeconds(result.Seconds)
-            : throw new InvalidOperationException(
-                $"only {result.Done} of {calls} calls were done: {string.Join("; ", result.Failures.Keys)}"
-            );
+        return await ClusterLoad.CompleteAsync(workload, channels.All, clients, calls);
     }
 
     /// <summary>Waits until the members have done what a load left them to do, merging above all.</summary>
-    public async Task SettleAsync()
+    public Task SettleAsync() => SettleAsync(TimeSpan.FromSeconds(1));
+
+    /// <summary>Waits until the members have been nearly idle for this long.</summary>
+    public async Task SettleAsync(TimeSpan rest)
     {
         using var limit = new CancellationTokenSource(SettleLimit);
         bool isBusy;
         do
         {
             // Each look has a new timer, because a tick that passed during a slow sync would cut the look short.
-            using var look = new PeriodicTimer(TimeSpan.FromSeconds(1));
+            using var look = new PeriodicTimer(rest);
             var time = CpuTime();
             var bytes = WrittenBytes();
             await look.WaitForNextTickAsync(limit.Token);
@@ -259,23 +251,8 @@ internal sealed class MeasuredCluster : IDisposable
             .EnumerateFiles("*", SearchOption.AllDirectories)
             .Sum(file => file.Exists ? file.Length : 0);
 
-    /// <summary>
-    /// User and system time of all members (fields 14 and 15 of /proc/PID/stat, in clock ticks of 10 ms).
-    /// </summary>
-    public TimeSpan CpuTime()
-    {
-        long ticks = 0;
-        foreach (var member in _members)
-        {
-            var stat = File.ReadAllText(string.Create(CultureInfo.InvariantCulture, $"/proc/{member.Process.Id}/stat"));
-            var fields = stat[(stat.LastIndexOf(')') + 2)..].Split(' ');
-            ticks +=
-                long.Parse(fields[11], CultureInfo.InvariantCulture)
-                + long.Parse(fields[12], CultureInfo.InvariantCulture);
-        }
-
-        return TimeSpan.FromMilliseconds(ticks * 10);
-    }
+    /// <summary>User and system time of all members.</summary>
+    public TimeSpan CpuTime() => new(Processes.Sum(static process => CpuClocks.OfProcess(process).Ticks));
 
     /// <summary>Calls that were refused so far.</summary>
     public Task<long> RefusalsAsync() =>

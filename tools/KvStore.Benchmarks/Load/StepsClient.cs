@@ -1,4 +1,6 @@
-namespace KvStore.Load.Tests;
+using KvStore.Load;
+
+namespace KvStore.Benchmarks;
 
 /// <summary>
 /// A load client that counts one run of <c>steps</c> as one call, however many RPCs it makes. It reports no response
