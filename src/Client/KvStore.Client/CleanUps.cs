@@ -78,10 +78,8 @@ internal sealed class CleanUps(KvClientOptions options)
     /// <summary>Waits for a clean-up, but at most five seconds, so that an outage does not block the caller.</summary>
     public async Task WaitAsync(Task cleanUp, LeaseId lease, CancellationToken cancellationToken = default)
     {
-        using var late = new CancellationTokenSource(_waitMax, options.Time);
         await cleanUp
-            .WaitAsync(late.Token)
-            .WaitAsync(cancellationToken)
+            .WaitAsync(_waitMax, options.Time, cancellationToken)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!cleanUp.IsCompleted && !cancellationToken.IsCancellationRequested)
             _log.CleanUpDelayed(lease);

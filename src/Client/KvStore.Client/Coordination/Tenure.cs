@@ -28,13 +28,23 @@ internal sealed class Tenure
     private readonly SessionQueueEntry _entry;
     private readonly CancellationTokenSource _lost = new();
 
+    // A delay on Lost would cost each release two thread switches, because its callbacks run on the thread pool.
+    private readonly ITimer _watchTimer;
+
     public Tenure(Session session, SessionQueue queue, SessionQueueEntry entry)
     {
         _session = session;
         _queue = queue;
         _entry = entry;
+        // The timer does not use the client's clock, which a test may have frozen.
+        _watchTimer = TimeProvider.System.CreateTimer(
+            static tenure => _ = ((Tenure)tenure!).MonitorAsync(),
+            this,
+            Timeout.InfiniteTimeSpan,
+            Timeout.InfiniteTimeSpan
+        );
         session.Add(this);
-        _ = MonitorAsync();
+        _watchTimer.Change(_watchDelay, Timeout.InfiniteTimeSpan);
     }
 
     public CancellationToken Lost => _lost.Token;
@@ -42,6 +52,7 @@ internal sealed class Tenure
     /// <summary>Cancels <see cref="Lost"/> at once, and completes when its callbacks have run. Never throws.</summary>
     public async Task EndAsync()
     {
+        _watchTimer.Dispose();
         await _lost.CancelAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _session.Remove(this);
     }
@@ -50,8 +61,6 @@ internal sealed class Tenure
     {
         // The tenure may outlive the request that took the lock.
         Activity.Current = null;
-        // The delay does not use the client's clock, which a test may have frozen.
-        await Task.Delay(_watchDelay, TimeProvider.System, Lost).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (Lost.IsCancellationRequested)
             return;
         try
