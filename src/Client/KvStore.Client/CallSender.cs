@@ -63,6 +63,7 @@ internal sealed class CallSender : IDisposable
         );
         _token = new AuthToken(this);
         Watches = new SharedStreams(this);
+        Renewals = new RenewalStreams(this);
         CleanUps = new CleanUps(options);
         WritesOnce = options.WriteOncePrefix is { } prefix ? new WritesOnce(this, prefix) : null;
         foreach (var setting in options.IgnoredSettings ?? [])
@@ -88,6 +89,8 @@ internal sealed class CallSender : IDisposable
     public Reachability Reachability { get; }
 
     public SharedStreams Watches { get; }
+
+    public RenewalStreams Renewals { get; }
 
     public CleanUps CleanUps { get; }
 

@@ -321,7 +321,7 @@ public sealed class Session : IKvSession
         using var attempt = CancellationTokenSource.CreateLinkedTokenSource(timer.Token, stop);
         try
         {
-            return (await _client.Lease.TryRenewAsync(Lease.Value, attempt.Token).ConfigureAwait(false))?.TTL;
+            return (await _client.Lease.TryRenewSessionAsync(Lease.Value, attempt.Token).ConfigureAwait(false))?.TTL;
         }
         catch (Exception failed) when (failed is GrpcException or OperationCanceledException or ObjectDisposedException)
         {
