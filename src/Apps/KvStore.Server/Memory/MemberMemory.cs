@@ -68,7 +68,9 @@ internal sealed class MemberMemory
     /// </summary>
     public static void LimitHeaps(MemoryBudget budget)
     {
-        NativeHeap.KeepSmall(arenas: (int)Math.Clamp(budget.Bytes / MemoryBudget.BytesMin, 1, 2 * Processors.Count));
+        var arenas = (int)Math.Clamp(budget.Bytes / MemoryBudget.BytesMin, 1, 2 * Processors.Count);
+        // The free ends of all arenas may take a sixty-fourth of the budget.
+        NativeHeap.KeepSmall(arenas, isTight: budget.Bytes / 64 < arenas * NativeHeap.RoomyArenaBytes);
         if (!budget.IsLimited)
             return;
         AppContext.SetData("GCHeapHardLimit", (ulong)budget.HeapBytesMax);
