@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Globalization;
 using System.Text;
 using System.Text.RegularExpressions;
@@ -67,43 +68,60 @@ internal static class GoText
     /// <summary>Go's strconv.Quote and `%q`.</summary>
     public static string Quote(string text)
     {
-        var quoted = new StringBuilder(text.Length + 2).Append('"');
+        // No byte needs more than the four characters of `\xff`.
+        var buffer = ArrayPool<char>.Shared.Rent((4 * text.Length) + 2);
+        var length = 0;
+        buffer[length++] = '"';
         ReadOnlySpan<byte> rest = Encoding.Latin1.GetBytes(text);
         while (!rest.IsEmpty)
         {
-            var valid = Rune.DecodeFromUtf8(rest, out var rune, out var length) == System.Buffers.OperationStatus.Done;
-            if (valid)
-                AppendRune(quoted, rune, rest[..length]);
-            else
-                quoted.Append(CultureInfo.InvariantCulture, $"\\x{rest[0]:x2}");
-            rest = rest[(valid ? length : 1)..];
+            var isValid = Rune.DecodeFromUtf8(rest, out var rune, out var bytes) == OperationStatus.Done;
+            var free = buffer.AsSpan(length);
+            length += isValid ? WriteRune(free, rune, rest[..bytes]) : WriteEscape(free, 'x', rest[0], digits: 2);
+            rest = rest[(isValid ? bytes : 1)..];
         }
 
-        return quoted.Append('"').ToString();
+        buffer[length++] = '"';
+        var quoted = new string(buffer, 0, length);
+        ArrayPool<char>.Shared.Return(buffer);
+        return quoted;
     }
 
-    private static void AppendRune(StringBuilder quoted, Rune rune, ReadOnlySpan<byte> encoded)
+    /// <summary>Returns the number of characters written.</summary>
+    private static int WriteRune(Span<char> destination, Rune rune, ReadOnlySpan<byte> encoded)
     {
-        const string Named = "\a\b\f\n\r\t\v";
-        const string Letters = "abfnrtv";
-        if (rune.Value is '"' or '\\')
-            quoted.Append('\\').Append((char)rune.Value);
-        else if (rune.Value < 0x80 && Named.IndexOf((char)rune.Value, StringComparison.Ordinal) is >= 0 and var index)
-            quoted.Append('\\').Append(Letters[index]);
-        else if (IsPrintable(rune))
-            quoted.Append(OfBytes(encoded));
-        else if (rune.Value is < ' ' or 0x7f)
-            quoted.Append(CultureInfo.InvariantCulture, $"\\x{rune.Value:x2}");
-        else if (rune.Value < 0x10000)
-            quoted.Append(CultureInfo.InvariantCulture, $"\\u{rune.Value:x4}");
-        else
-            quoted.Append(CultureInfo.InvariantCulture, $"\\U{rune.Value:x8}");
+        // The letters of the control characters from \a to \r.
+        const string Letters = "abtnvfr";
+        return rune.Value switch
+        {
+            '"' or '\\' => WriteEscape(destination, (char)rune.Value, number: 0, digits: 0),
+            >= '\a' and <= '\r' => WriteEscape(destination, Letters[rune.Value - '\a'], number: 0, digits: 0),
+            < ' ' or 0x7f => WriteEscape(destination, 'x', rune.Value, digits: 2),
+            _ when rune.IsAscii || IsPrintable(rune) => WriteBytes(destination, encoded),
+            < 0x10000 => WriteEscape(destination, 'u', rune.Value, digits: 4),
+            _ => WriteEscape(destination, 'U', rune.Value, digits: 8),
+        };
     }
 
-    // Letters, marks, numbers, punctuation, symbols and the ASCII space (strconv.IsPrint).
+    private static int WriteEscape(Span<char> destination, char letter, int number, int digits)
+    {
+        destination[0] = '\\';
+        destination[1] = letter;
+        for (var i = 0; i < digits; i++)
+            destination[1 + digits - i] = "0123456789abcdef"[(number >> (4 * i)) & 0xf];
+        return 2 + digits;
+    }
+
+    private static int WriteBytes(Span<char> destination, ReadOnlySpan<byte> bytes)
+    {
+        for (var i = 0; i < bytes.Length; i++)
+            destination[i] = (char)bytes[i];
+        return bytes.Length;
+    }
+
+    // Beyond ASCII, Go prints letters, marks, numbers, punctuation and symbols (strconv.IsPrint).
     private static bool IsPrintable(Rune rune) =>
-        rune.Value == ' '
-        || Rune.GetUnicodeCategory(rune) switch
+        Rune.GetUnicodeCategory(rune) switch
         {
             UnicodeCategory.Control
             or UnicodeCategory.Format

@@ -84,7 +84,13 @@ internal static class GoJson
         else if (rune.Value is < ' ' or '<' or '>' or '&' or 0x2028 or 0x2029)
             json.Append(CultureInfo.InvariantCulture, $"\\u{rune.Value:x4}");
         else
-            json.Append(GoText.OfBytes(encoded));
+            AppendBytes(json, encoded);
+    }
+
+    private static void AppendBytes(StringBuilder json, ReadOnlySpan<byte> bytes)
+    {
+        foreach (var part in bytes)
+            json.Append((char)part);
     }
 
     private static void AppendValue(StringBuilder json, FieldDescriptor field, object value)
