@@ -36,6 +36,16 @@ internal sealed class BackgroundRead<T>(Func<T?, T> read, TimeSpan patience)
         init => _last = value;
     }
 
+    /// <summary>True if no read runs or hangs.</summary>
+    public bool IsIdle
+    {
+        get
+        {
+            lock (_lock)
+                return _reader is null && !_hangs;
+        }
+    }
+
     /// <summary>Called once each time that reading begins to hang.</summary>
     public Action? OnHanging { get; init; }
 

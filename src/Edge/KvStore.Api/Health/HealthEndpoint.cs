@@ -123,11 +123,13 @@ public sealed class HealthEndpoint
         var chosen = names.Where(name => only is null ? !excluded.Contains(name) : name == only).ToList();
         var lines = "";
         var isHealthy = true;
+        // Two checks end with a read of the store, and share it.
+        var stored = new Lazy<Task<string?>>(() => _store.ReadAsync().AsTask());
         foreach (var name in chosen)
         {
             var failure = isReadiness
-                ? await CheckAsync(name).ConfigureAwait(false)
-                : await CheckLivenessAsync(name).ConfigureAwait(false);
+                ? await CheckAsync(name, stored).ConfigureAwait(false)
+                : await CheckLivenessAsync(name, stored).ConfigureAwait(false);
             _counts.OnCheck(isReadiness ? "readyz" : "livez", name, failure is null);
             if (name == Progress && failure is null && only is null)
                 continue;
@@ -144,15 +146,15 @@ public sealed class HealthEndpoint
     /// A hung disk does not fail a /livez check, because a restarted process would not come back. Nor does a damaged
     /// store, because a restart would only interrupt its repair.
     /// </summary>
-    private async ValueTask<string?> CheckLivenessAsync(string name)
+    private async ValueTask<string?> CheckLivenessAsync(string name, Lazy<Task<string?>> stored)
     {
         if (name == Progress)
             return _node.Stall is { Kind: StallKind.Consensus } stall ? stall.Text : null;
-        var failure = await CheckAsync(name).ConfigureAwait(false);
+        var failure = await CheckAsync(name, stored).ConfigureAwait(false);
         return failure == StoreProbe.NoAnswer || _node.Damage is not null ? null : failure;
     }
 
-    private async ValueTask<string?> CheckAsync(string name) =>
+    private async ValueTask<string?> CheckAsync(string name, Lazy<Task<string?>> stored) =>
         name switch
         {
             Progress => _obstacles.Current,
@@ -164,8 +166,8 @@ public sealed class HealthEndpoint
                 ? "alarm activated: CORRUPT"
                 : null,
             "non_learner" => _node.Status.IsPlainLearner ? "not supported for learner" : null,
-            "linearizable_read" => await ReadLinearizablyAsync().ConfigureAwait(false),
-            _ => await _store.ReadAsync().ConfigureAwait(false),
+            "linearizable_read" => await ReadLinearizablyAsync(stored).ConfigureAwait(false),
+            _ => await stored.Value.ConfigureAwait(false),
         };
 
     private HealthFailure? Alarm(IReadOnlyCollection<string> excluded)
@@ -192,9 +194,12 @@ public sealed class HealthEndpoint
         // The leader changed during the read, so retry, but only once: leaders may keep changing.
         if (reply?.Error == EtcdErrors.LeaderChanged)
             reply = await AskLeaderAsync().ConfigureAwait(false);
-        return reply is { } answered
-            ? FailedRead(answered.Error?.Text ?? await ReadAsClientAsync().ConfigureAwait(false))
-            : HealthFailure.NoLeader;
+        if (reply is not { } answered)
+            return HealthFailure.NoLeader;
+        var error = answered.Error?.Text
+            ?? await CheckPortsAsync().ConfigureAwait(false)
+            ?? await _store.ReadAsync().ConfigureAwait(false);
+        return FailedRead(error);
     }
 
     /// <summary>Performs a ReadIndex; null if there is no leader and the next one is overdue.</summary>
@@ -211,15 +216,14 @@ public sealed class HealthEndpoint
     private static HealthFailure? FailedRead(string? error) =>
         error is null ? null : new HealthFailure(HealthCause.Read, error);
 
-    private async ValueTask<string?> ReadLinearizablyAsync() =>
+    private async ValueTask<string?> ReadLinearizablyAsync(Lazy<Task<string?>> stored) =>
         (await _calls.AskAsync(call: null, NodeRequest.ReadIndex).ConfigureAwait(false)).Error?.Text
-        ?? await ReadAsClientAsync().ConfigureAwait(false);
+        ?? await CheckPortsAsync().ConfigureAwait(false)
+        ?? await stored.Value.ConfigureAwait(false);
 
-    private async ValueTask<string?> ReadAsClientAsync()
+    private async ValueTask<string?> CheckPortsAsync()
     {
         await ClientPortsOpen.WaitAsync(_portsTimeout, _time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return ClientPortsOpen.IsCompleted
-            ? await _store.ReadAsync().ConfigureAwait(false)
-            : "the client ports are not open yet";
+        return ClientPortsOpen.IsCompleted ? null : "the client ports are not open yet";
     }
 }

@@ -100,6 +100,8 @@ public sealed class LeaderMonitor : IDisposable
     /// </summary>
     internal async ValueTask<bool> WaitUnlessOverdueAsync(Task task)
     {
+        if (task.IsCompleted)
+            return true;
         using var ticks = new PeriodicTimer(_options.TickInterval, _options.Time);
         while (await Task.WhenAny(task, ticks.WaitForNextTickAsync().AsTask()).ConfigureAwait(false) != task)
         {

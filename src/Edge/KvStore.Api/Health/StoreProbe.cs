@@ -25,41 +25,69 @@ internal sealed class StoreProbe
 
     private static readonly byte[] _beginning = [0];
 
+    private readonly IKvNode _node;
     private readonly BackgroundRead<Outcome> _probe;
 
-    public StoreProbe(IKvNode node) =>
-        _probe = new(last => Read(node, last!.Next), _readTimeout) { Last = new Outcome(_beginning, Failure: null) };
+    // Probes that run at once may read the same pair, which is harmless.
+    private volatile Position _position = new(_beginning);
 
-    /// <summary>Why the store cannot be read; null if it can.</summary>
-    public async ValueTask<string?> ReadAsync() =>
-        await _probe.RefreshAsync(CancellationToken.None).ConfigureAwait(false) ? _probe.Last!.Failure : NoAnswer;
-
-    private static Outcome Read(IKvNode node, byte[] from)
+    public StoreProbe(IKvNode node)
     {
-        using var view = node.OpenView();
-        return view.Current.Value > 0 ? ReadNext(view, from) : new Outcome(from, "no data");
+        _node = node;
+        _probe = new(_ => Read(), _readTimeout) { Last = new Outcome(Failure: null) };
     }
 
-    private static Outcome ReadNext(MvccView view, byte[] from)
+    /// <summary>Why the store cannot be read; null if it can.</summary>
+    public async ValueTask<string?> ReadAsync()
+    {
+        if (_probe.IsIdle && TryReadFromMemory())
+            return null;
+        return await _probe.RefreshAsync(CancellationToken.None).ConfigureAwait(false)
+            ? _probe.Last!.Failure
+            : NoAnswer;
+    }
+
+    /// <summary>
+    /// A read of a pair that the store has in memory cannot hang, and so needs no thread of its own. Any other pair
+    /// stays the next, for <see cref="Read"/>.
+    /// </summary>
+    private bool TryReadFromMemory()
+    {
+        using var view = _node.OpenView();
+        if (view.Current.Value <= 0)
+            return false;
+        var (version, next) = Find(view, _position);
+        if (version is not null && !view.TryCopyFromMemory(version.Value.Modified, new ByteWriter()))
+            return false;
+        _position = next;
+        return true;
+    }
+
+    private Outcome Read()
+    {
+        using var view = _node.OpenView();
+        if (view.Current.Value <= 0)
+            return new Outcome("no data");
+        var (version, next) = Find(view, _position);
+        // The next probe goes on after an unreadable pair, so that one bad block does not keep the member unready.
+        _position = next;
+        return new Outcome(version is null ? null : FailureOf(view, version.Value));
+    }
+
+    /// <summary>The pair at a position, or the last one before the end of the keys, and the next position.</summary>
+    private static (KeyVersion? Version, Position Next) Find(MvccView view, Position position)
     {
         // A range end of one zero byte means all keys.
-        var cursor = view.Seek(from, [0], Revision.Zero);
+        var cursor = view.Seek(position.From, [0], Revision.Zero);
         var last = default(KeyVersion?);
-        var next = from;
-        for (var left = Random.Shared.Next(KeysSkippedMax); left >= 0; left--)
+        for (var left = position.Skipped; left >= 0; left--)
         {
             if (!cursor.MoveNext())
-            {
-                next = _beginning;
-                break;
-            }
-
+                return (last, new Position(_beginning));
             last = cursor.Version;
-            next = [.. cursor.Key, 0];
         }
 
-        // The next probe goes on after an unreadable pair, so that one bad block does not keep the member unready.
-        return new Outcome(next, last is { } version ? FailureOf(view, version) : null);
+        return (last, new Position([.. cursor.Key, 0]));
     }
 
     private static string? FailureOf(MvccView view, KeyVersion version)
@@ -74,5 +102,10 @@ internal sealed class StoreProbe
         }
     }
 
-    private sealed record Outcome(byte[] Next, string? Failure);
+    private sealed record Position(byte[] From)
+    {
+        public int Skipped { get; } = Random.Shared.Next(KeysSkippedMax);
+    }
+
+    private sealed record Outcome(string? Failure);
 }
