@@ -6,6 +6,8 @@ namespace KvStore.Server;
 
 internal static class ProcessFacts
 {
+    private static readonly Lazy<double> _startSeconds = new(ReadStartSeconds, LazyThreadSafetyMode.PublicationOnly);
+
     public static double OpenDescriptors =>
         Directory.Exists("/proc/self/fd") ? Directory.EnumerateFileSystemEntries("/proc/self/fd").Count() : 0;
 
@@ -14,19 +16,17 @@ internal static class ProcessFacts
 
     public static void WriteTo(PrometheusText text)
     {
-        using var process = Process.GetCurrentProcess();
-        text.Only(MetricTable.ProcessResidentMemoryBytes, process.WorkingSet64);
-        text.Only(MetricTable.ProcessVirtualMemoryBytes, process.VirtualMemorySize64);
+        // The class Process would read a file for each thread.
+        var pages = Rows("/proc/self/statm", title: "") is [var row] ? row : [];
+        text.Only(MetricTable.ProcessResidentMemoryBytes, BytesOfPages(pages.ElementAtOrDefault(1)));
+        text.Only(MetricTable.ProcessVirtualMemoryBytes, BytesOfPages(pages.ElementAtOrDefault(0)));
         // As in etcd, "unlimited" is shown as the largest 64-bit number.
         text.Only(MetricTable.ProcessVirtualMemoryMaxBytes, SoftLimit("Max address space") ?? ulong.MaxValue);
         var traffic = Rows("/proc/self/net/netstat", "IpExt:");
         text.Only(MetricTable.ProcessNetworkReceiveBytesTotal, Column(traffic, "InOctets"));
         text.Only(MetricTable.ProcessNetworkTransmitBytesTotal, Column(traffic, "OutOctets"));
-        text.Only(MetricTable.ProcessCpuSecondsTotal, process.TotalProcessorTime.TotalSeconds);
-        text.Only(
-            MetricTable.ProcessStartTimeSeconds,
-            new DateTimeOffset(process.StartTime).ToUnixTimeMilliseconds() / 1000.0
-        );
+        text.Only(MetricTable.ProcessCpuSecondsTotal, Environment.CpuUsage.TotalTime.TotalSeconds);
+        text.Only(MetricTable.ProcessStartTimeSeconds, _startSeconds.Value);
         var used = OpenDescriptors;
         var limit = DescriptorLimit;
         text.Only(MetricTable.ProcessOpenFds, used);
@@ -34,6 +34,14 @@ internal static class ProcessFacts
         text.Only(MetricTable.OsFdUsed, used);
         text.Only(MetricTable.OsFdLimit, limit);
     }
+
+    private static double ReadStartSeconds()
+    {
+        using var process = Process.GetCurrentProcess();
+        return new DateTimeOffset(process.StartTime).ToUnixTimeMilliseconds() / 1000.0;
+    }
+
+    private static double BytesOfPages(string? count) => (Number(count) ?? 0) * Environment.SystemPageSize;
 
     /// <summary>Null: unknown or unlimited.</summary>
     private static double? SoftLimit(string name) =>

@@ -30,7 +30,11 @@ public sealed class PrometheusText
         _text.Append(_name).Append(suffix);
         if (labels.Length > 0)
             _text.Append('{').Append(labels).Append('}');
-        _text.Append(' ').Append(value.ToString("R", CultureInfo.InvariantCulture)).Append('\n');
+        // Most values are counts, and an integer gives the same text in a fraction of the time.
+        if (double.IsInteger(value) && value is >= 0 and < 1e15)
+            _text.Append(CultureInfo.InvariantCulture, $" {(long)value}\n");
+        else
+            _text.Append(CultureInfo.InvariantCulture, $" {value:R}\n");
         return this;
     }
 
