@@ -96,7 +96,7 @@ public sealed class EtcdServices : IDisposable
         );
         _recorder = calls.Stages is { } stages ? new CallRecorder(stages, nodeCalls.Identity, options) : null;
         var watch = new WatchService(node, nodeCalls, headers, _leaders, measures, _recorder, options);
-        var lease = new LeaseService(node, nodeCalls, leases, queues, _leaders, quota, headers, options);
+        var lease = new LeaseService(nodeCalls, leases, queues, _leaders, quota, headers, options);
         var cluster = new ClusterService(node, nodeCalls, promotion, proposals, headers, measures);
         var membership = new MembershipService(node, nodeCalls, proposals, progress, headers);
         var maintenance = new MaintenanceService(
@@ -113,7 +113,7 @@ public sealed class EtcdServices : IDisposable
         Table.MapGrpcService(KV.Descriptor, () => [kv.Bind()]);
         Table.MapGrpcService(Protocol.Etcd.Watch.Descriptor, () => [watch.Bind()]);
         Table.MapGrpcService(Protocol.Etcd.Lease.Descriptor, () =>
-            [lease.BindKeepAlive(), Protocol.Etcd.Lease.BindService(lease)]
+            [lease.BindEncoded(), Protocol.Etcd.Lease.BindService(lease)]
         );
         Table.MapGrpcService(Protocol.Etcd.Cluster.Descriptor, () => [Protocol.Etcd.Cluster.BindService(cluster)]);
         Table.MapGrpcService(Protocol.Memberships.Membership.Descriptor, () =>

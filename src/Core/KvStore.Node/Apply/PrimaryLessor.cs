@@ -294,20 +294,10 @@ internal sealed class PrimaryLessor(
 
         body.WriteInt64Field(TtlField, (long)expiry.Remaining.TotalSeconds);
         body.WriteInt64Field(GrantedTtlField, expiry.GrantedTtlSeconds);
-        if (request.WithKeys)
+        if (request.WithKeys && !Leases.TryWriteKeys(request.Lease, KeysField, body, _options.Applier.ResponseBytesMax))
         {
-            var keys = new List<ReadOnlyMemory<byte>>();
-            Leases.CopyKeysTo(request.Lease, keys);
-            foreach (var key in keys)
-            {
-                if (body.WrittenCount > _options.Applier.ResponseBytesMax - key.Length)
-                {
-                    _replies.Complete(id, Reply.Refused(id, EtcdErrors.ResponseTooLarge));
-                    return;
-                }
-
-                body.WriteMessageField(KeysField, key.Span);
-            }
+            _replies.Complete(id, Reply.Refused(id, EtcdErrors.ResponseTooLarge));
+            return;
         }
 
         Complete(id, body);

@@ -1,3 +1,4 @@
+using KvStore.Primitives;
 using KvStore.Protocol;
 
 namespace KvStore.StateMachine;
@@ -15,6 +16,12 @@ internal sealed class AttachedKeys
     /// </summary>
     private const int UncheckedMax = 64;
 
+    /// <summary>The memory for a key's array and its node in the tree.</summary>
+    private const int KeyOverheadBytes = 80;
+
+    /// <summary>The tag and the length of a key in a message, for keys below 16 KiB.</summary>
+    private const int UsualFieldBytes = 3;
+
     private byte[]? _only;
     private SortedSet<byte[]>? _all;
     private PermittedCaller? _permitted;
@@ -31,7 +38,7 @@ internal sealed class AttachedKeys
         Bytes += (Count - before) * BytesOf(key);
     }
 
-    private static long BytesOf(ReadOnlySpan<byte> key) => key.Length + 80;
+    private static long BytesOf(ReadOnlySpan<byte> key) => key.Length + KeyOverheadBytes;
 
     private void AddCopy(ReadOnlySpan<byte> key)
     {
@@ -98,6 +105,24 @@ internal sealed class AttachedKeys
             return;
         foreach (var key in _all)
             destination.Add(key);
+    }
+
+    /// <inheritdoc cref="Lessor.TryWriteKeys"/>
+    public bool TryWriteTo(int field, ByteWriter body, int bytesMax)
+    {
+        var keyBytes = Bytes - ((long)Count * KeyOverheadBytes);
+        if (body.WrittenCount + keyBytes > bytesMax)
+            return false;
+        body.Reserve(keyBytes + ((long)Count * UsualFieldBytes));
+        if (_only is not null)
+            body.WriteMessageField(field, _only);
+        if (_all is not null)
+        {
+            foreach (var key in _all)
+                body.WriteMessageField(field, key);
+        }
+
+        return body.WrittenCount <= bytesMax;
     }
 
     private EtcdError? CheckAll(in KeyAccess caller)

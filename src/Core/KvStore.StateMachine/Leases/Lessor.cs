@@ -69,6 +69,12 @@ public sealed class Lessor
             _leases[index].Keys?.CopyTo(destination);
     }
 
+    /// <summary>
+    /// Appends the attached keys in key order, as a repeated field. False if the body would exceed the limit.
+    /// </summary>
+    public bool TryWriteKeys(LeaseId lease, int field, ByteWriter body, int bytesMax) =>
+        !_leases.TryFind(lease, out var index) || (_leases[index].Keys?.TryWriteTo(field, body, bytesMax) ?? true);
+
     /// <summary>Checks that the caller may write every attached key. A lease that does not exist has none.</summary>
     internal EtcdError? CheckWrite(LeaseId lease, in KeyAccess caller) =>
         _leases.TryFind(lease, out var index) ? _leases[index].Keys?.CheckWrite(caller) : null;

@@ -14,7 +14,6 @@ namespace KvStore.Api;
 /// The Lease service. Only the leader knows the remaining time of a lease (<see cref="LeaderLeases"/>).
 /// </summary>
 internal sealed class LeaseService(
-    IKvNode node,
     NodeCalls calls,
     LeaderLeases leader,
     CallQueues queues,
@@ -32,14 +31,17 @@ internal sealed class LeaseService(
     private readonly long _ttlSecondsMin = LeaseRules.TtlSecondsMin(options.ElectionTicks, options.TickInterval);
 
     /// <summary>
-    /// Binds LeaseKeepAlive, whose messages stay encoded because clients send it for as long as a lease lives.
+    /// Binds the methods whose answers stay encoded. Clients send LeaseKeepAlive for as long as a lease lives, and the
+    /// other two answer with long lists.
     /// </summary>
-    public ServerServiceDefinition BindKeepAlive()
+    public ServerServiceDefinition BindEncoded()
     {
         var service = RpcReflection.Descriptor.Services.Single(service => service.Name == "Lease");
         return ServerServiceDefinition
             .CreateBuilder()
             .AddMethod(EncodedMethod.Of(service, "LeaseKeepAlive"), KeepAlive)
+            .AddMethod(EncodedMethod.Of(service, "LeaseTimeToLive", LeaseTimeToLiveRequest.Parser), TimeToLive)
+            .AddMethod(EncodedMethod.Of(service, "LeaseLeases", LeaseLeasesRequest.Parser), List)
             .Build();
     }
 
@@ -74,20 +76,14 @@ internal sealed class LeaseService(
         return headers.Complete(LeaseRevokeResponse.Parser, reply.Revision, reply.Body);
     }
 
-    public override async Task<LeaseTimeToLiveResponse> LeaseTimeToLive(
-        LeaseTimeToLiveRequest request,
-        ServerCallContext context
-    )
+    private async Task<EncodedAnswer> TimeToLive(LeaseTimeToLiveRequest request, ServerCallContext context)
     {
         var call = GrpcCall.Of(context);
         var identity = await calls.Identity.IdentifyAsync(call).ConfigureAwait(false);
         identity.CheckKnown().ThrowIfRefused();
         var reply = await AskWithinBudgetAsync(call, () => AskInTurnAsync(call, request, identity.Caller))
             .ConfigureAwait(false);
-        var response = LeaseTimeToLiveResponse.Parser.ParseFrom(reply.Body.Span);
-        response.Header = headers.Current();
-        response.ID = request.ID;
-        return response;
+        return new EncodedAnswer { Head = CurrentHeader(), Body = reply.Body };
     }
 
     private async ValueTask<Reply> AskInTurnAsync(GrpcCall call, LeaseTimeToLiveRequest request, Caller caller)
@@ -103,7 +99,7 @@ internal sealed class LeaseService(
         }
     }
 
-    public override async Task<LeaseLeasesResponse> LeaseLeases(LeaseLeasesRequest request, ServerCallContext context)
+    private async Task<EncodedAnswer> List(LeaseLeasesRequest request, ServerCallContext context)
     {
         var call = GrpcCall.Of(context);
         var identity = await calls.Identity.IdentifyAsync(call).ConfigureAwait(false);
@@ -112,8 +108,7 @@ internal sealed class LeaseService(
                 calls.AskAsync(call, new NodeRequest.ListLeases(identity.Caller))
             )
             .ConfigureAwait(false);
-        using var view = node.OpenView();
-        return headers.Complete(LeaseLeasesResponse.Parser, view.Current, reply.Body);
+        return new EncodedAnswer { Head = CurrentHeader(), Body = reply.Body };
     }
 
     /// <summary>
@@ -199,8 +194,8 @@ internal sealed class LeaseService(
     }
 
     /// <summary>
-    /// Call this before the renewal, so that the lease still protects everything that the client reads at the header's
-    /// revision.
+    /// For a renewal, call this first, so that the lease still protects everything that the client reads at the
+    /// header's revision.
     /// </summary>
     private ReadOnlyMemory<byte> CurrentHeader()
     {
