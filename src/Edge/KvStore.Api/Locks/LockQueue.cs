@@ -36,6 +36,15 @@ internal sealed class LockQueue(CallerServices services, ByteString name)
     public async ValueTask<QueueEntry> EnterAsync(LeaseId lease, ByteString value)
     {
         var key = KeyOf(lease);
+        var count = new RequestOp
+        {
+            RequestRange = new RangeRequest
+            {
+                Key = _prefix,
+                RangeEnd = _end,
+                CountOnly = true,
+            },
+        };
         var answer = await services
             .TxnAsync(
                 new TxnRequest
@@ -52,8 +61,13 @@ internal sealed class LockQueue(CallerServices services, ByteString name)
                                 Lease = lease.Value,
                             },
                         },
+                        count,
                     },
-                    Failure = { new RequestOp { RequestRange = new RangeRequest { Key = key } } },
+                    Failure =
+                    {
+                        new RequestOp { RequestRange = new RangeRequest { Key = key } },
+                        count,
+                    },
                 }
             )
             .ConfigureAwait(false);
@@ -62,7 +76,8 @@ internal sealed class LockQueue(CallerServices services, ByteString name)
             key,
             new Revision(present?.CreateRevision ?? answer.Header.Revision),
             present?.Value ?? value,
-            answer.Header
+            answer.Header,
+            WasAlone: answer.Responses[1].ResponseRange.Count == 1
         );
     }
 
@@ -74,6 +89,9 @@ internal sealed class LockQueue(CallerServices services, ByteString name)
     {
         try
         {
+            services.Caller.ThrowIfCancellationRequested();
+            if (entry.WasAlone)
+                return entry.Header;
             var (other, at) = await LastBeforeAsync(entry).ConfigureAwait(false);
             while (other is not null)
             {
@@ -181,6 +199,7 @@ internal sealed class LockQueue(CallerServices services, ByteString name)
                     SortTarget = RangeRequest.Types.SortTarget.Create,
                     SortOrder = RangeRequest.Types.SortOrder.Descend,
                     Limit = 1,
+                    KeysOnly = true,
                     MaxCreateRevision = entry.CreatedAt.Value - 1,
                 }
             )
@@ -227,6 +246,13 @@ internal sealed class LockQueue(CallerServices services, ByteString name)
 
 /// <summary>
 /// An entry in a lock's queue, which is ordered by <paramref name="CreatedAt"/>. Its value may come from an earlier
-/// call with the same lease. Its header is from the response that confirmed the entry.
+/// call with the same lease. Its header is from the response that confirmed the entry, and
+/// <paramref name="WasAlone"/> is true if the queue had no other key then.
 /// </summary>
-internal sealed record QueueEntry(ByteString Key, Revision CreatedAt, ByteString Value, ResponseHeader Header);
+internal sealed record QueueEntry(
+    ByteString Key,
+    Revision CreatedAt,
+    ByteString Value,
+    ResponseHeader Header,
+    bool WasAlone
+);
