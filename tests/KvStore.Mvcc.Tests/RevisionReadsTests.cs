@@ -47,23 +47,11 @@ public sealed class RevisionReadsTests : IDisposable
         (_rows.Scans, _rows.Gets).Should().Be((1, 0));
     }
 
-    [Fact]
-    public void BatchOfWhatWasWrittenInOrder_IsReadByOneScanAfterItsFirstPairs()
-    {
-        Fill(keys: 500, perTxn: 20);
-        _rows.Reset();
-        using (var view = _store.OpenView())
-            BatchedValues(view).Should().Equal(Enumerable.Range(0, 500).Select(i => $"value{i}"));
-        (_rows.Scans, _rows.OpenScans, _rows.Gets).Should().Be((1, 0, 0));
-        _rows.Batches.Should().Equal(9);
-    }
-
     [Theory]
     [InlineData(1, 1, new int[0])]
     [InlineData(2, 0, new[] { 2 })]
-    [InlineData(PairBatch.PairsMax, 0, new[] { PairBatch.PairsMax })]
-    [InlineData(PairBatch.PairsMax + 1, 1, new[] { PairBatch.PairsMax })]
-    [InlineData(PairBatch.PairsMax + 50, 0, new[] { PairBatch.PairsMax, 50 })]
+    [InlineData(UnreadPairs.StepPairsMax, 0, new[] { UnreadPairs.StepPairsMax })]
+    [InlineData(UnreadPairs.StepPairsMax + 1, 0, new[] { UnreadPairs.StepPairsMax, 1 })]
     public void BatchOfScatteredPairs_IsReadTogether_AndKeepsTheKeyOrder(int keys, int gets, int[] batches)
     {
         FillBackwards(keys);
@@ -72,6 +60,32 @@ public sealed class RevisionReadsTests : IDisposable
         BatchedValues(view).Should().Equal(Enumerable.Range(0, keys).Select(i => $"value{i}"));
         (_rows.Scans, _rows.Gets).Should().Be((0, gets));
         _rows.Batches.Should().Equal(batches);
+    }
+
+    [Fact]
+    public void BatchOfLargePairs_IsReadInStepsOfLimitedBytes()
+    {
+        foreach (var number in Enumerable.Range(0, 5))
+            InTxn(writer => writer.Put(Key(number), new byte[UnreadPairs.StepBytesMax / 2], LeaseId.None));
+        _rows.Reset();
+        using var view = _store.OpenView();
+        BatchedValues(view).Should().HaveCount(5);
+        _rows.Batches.Should().Equal(2, 2, 1);
+    }
+
+    [Fact]
+    public void BatchOfTheWriter_ReadsTheStoredPairsTogether_AndHasThoseOfItsTransaction()
+    {
+        FillBackwards(keys: 4);
+        _rows.Reset();
+        InTxn(writer =>
+        {
+            writer.Put(Key(1), "new1"u8, LeaseId.None);
+            writer.Put(Key(4), "new4"u8, LeaseId.None);
+            BatchedValues(writer).Should().Equal("value0", "new1", "value2", "value3", "new4");
+        });
+        _rows.Gets.Should().Be(0);
+        _rows.Batches.Should().Equal(3);
     }
 
     [Fact]
@@ -243,7 +257,7 @@ public sealed class RevisionReadsTests : IDisposable
         return values;
     }
 
-    private static List<string> BatchedValues(MvccView view)
+    private static List<string> BatchedValues(MvccReader view)
     {
         var body = new ByteWriter();
         var batch = new PairBatch(view, body);

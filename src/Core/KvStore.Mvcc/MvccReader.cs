@@ -1,3 +1,4 @@
+using KvStore.Platform;
 using KvStore.Primitives;
 
 namespace KvStore.Mvcc;
@@ -100,6 +101,16 @@ public abstract class MvccReader
             "the index has the correct length of the stored pair"
         );
     }
+
+    /// <summary>True if <see cref="TryCopyMany"/> may read this pair.</summary>
+    internal abstract bool MayReadLater(PairAddress pair);
+
+    /// <inheritdoc cref="IOrderedStore.TryGetMany"/>
+    internal abstract bool TryCopyMany(
+        ReadOnlySpan<byte> keys,
+        ReadOnlySpan<ValuePlace> places,
+        Span<byte> destination
+    );
 
     internal static KeyVersion MetaOf(in VersionRecord record) =>
         new(

@@ -38,9 +38,6 @@ public sealed class MvccView : MvccReader, IDisposable
     /// <summary>The number of open views of the same state, including this one; for metrics.</summary>
     public int OpenViews => Version.Readers;
 
-    /// <summary>False after <see cref="StayInMemory"/>.</summary>
-    internal bool MayUseDisk => !_reads.StaysInMemory;
-
     private protected override IndexRoot Root => Version.Root;
 
     private IndexVersion Version
@@ -76,10 +73,13 @@ public sealed class MvccView : MvccReader, IDisposable
     }
 
     /// <summary>
-    /// Releases the store scan, so the view pins no buffers, memtables or files. Call this before waiting for a slow
-    /// client.
+    /// Like <see cref="TryCopyKeyValue"/>, but never waits for the disk. False does not mean that the pair is missing.
     /// </summary>
-    public void PauseList() => _reads.Pause();
+    public bool TryCopyFromMemory(ItemRevision revision, ByteWriter destination)
+    {
+        Check.That(revision.Main <= Current, "a view reads only revisions up to its own");
+        return _reads.TryCopyFromMemory(revision, destination);
+    }
 
     /// <summary>
     /// From now on, reading a pair that is only on disk fails with <see cref="StorageFailure.NotInMemory"/> instead of
@@ -135,34 +135,16 @@ public sealed class MvccView : MvccReader, IDisposable
         version.Release();
     }
 
-    /// <summary>Appends the pair if a scan can step to it from the last read. Otherwise appends nothing.</summary>
-    internal bool TryCopyAdjacent(PairAddress pair, ByteWriter destination)
+    /// <summary>A view that stays in memory reads each pair alone, because a batch may wait for the disk.</summary>
+    internal override bool MayReadLater(PairAddress pair)
     {
         Check.That(pair.Revision.Main <= Current, "a view reads only revisions up to its own");
-        var start = destination.WrittenCount;
-        if (!_reads.TryCopyAdjacent(pair.Revision, destination))
-            return false;
-        Check.That(
-            destination.WrittenCount - start == pair.Bytes,
-            "the index has the correct length of the stored pair"
-        );
-        return true;
+        return !_reads.StaysInMemory;
     }
 
-    /// <summary>
-    /// Copies the stored pair of each revision to its place in the destination. The revisions must be in ascending
-    /// order, and belong to versions that this view returned.
-    /// </summary>
-    internal void CopyMany(
-        ReadOnlySpan<ItemRevision> revisions,
-        ReadOnlySpan<ValuePlace> places,
-        Span<byte> destination
-    )
+    internal override bool TryCopyMany(ReadOnlySpan<byte> keys, ReadOnlySpan<ValuePlace> places, Span<byte> destination)
     {
-        Span<byte> keys = stackalloc byte[revisions.Length * StoreKeys.RevisionKeyBytes];
-        for (var i = 0; i < revisions.Length; i++)
-            StoreKeys.WriteRevisionKey(keys[(i * StoreKeys.RevisionKeyBytes)..], revisions[i]);
-        var found = _store.TryGetMany(keys, places, destination);
-        Check.That(found, "every version that a reader can reach is stored, with the length that the index has");
+        Check.That(_version is not null, "a view is not read after it is closed");
+        return _store.TryGetMany(keys, places, destination);
     }
 }

@@ -259,6 +259,15 @@ public sealed class MvccWriter : MvccReader
         return _state.Store.TryGet(key, destination);
     }
 
+    /// <summary>The pairs of the open batch are not in the store yet.</summary>
+    internal override bool MayReadLater(PairAddress pair) => pair.Revision.Main <= _state.Versions.Published.Current;
+
+    internal override bool TryCopyMany(ReadOnlySpan<byte> keys, ReadOnlySpan<ValuePlace> places, Span<byte> destination)
+    {
+        Meter.Count(places.Length);
+        return _state.Store.TryGetMany(keys, places, destination);
+    }
+
     /// <summary>True if no batch is open. The sweep writes only between batches.</summary>
     internal bool IsIdle => !_inTxn && Batch.Count == 0 && _state.Scheduled == _state.Versions.Published.Compacted;
 

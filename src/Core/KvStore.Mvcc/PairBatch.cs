@@ -1,76 +1,76 @@
-using System.Runtime.CompilerServices;
 using KvStore.Platform;
 using KvStore.Primitives;
 
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// Appends the stored pairs of a list to a buffer. Pairs that are scattered over the store first get only their place
-/// in the buffer, and are then read together, in the store's order. So the buffer is complete only after
-/// <see cref="Finish"/>. One thread. This is a struct, so that a range allocates nothing; do not copy it.
+/// Appends many stored pairs to a buffer. Each pair first gets only its place there. Then all are read in the store's
+/// order, in which pairs share blocks. So the buffer is complete only after <see cref="Finish"/>. One caller at a time.
+/// This is a struct, so that a range of one key allocates nothing; do not copy it.
 /// </summary>
 public struct PairBatch(MvccReader reader, ByteWriter destination)
 {
-    /// <summary>
-    /// The most pairs that are sorted together. Their revisions, places and keys take 5 KiB of stack.
-    /// </summary>
-    public const int PairsMax = 128;
+    private UnreadPair? _first;
+    private UnreadPairs? _all;
 
-    // Null if each pair must be read on its own: an MvccWriter has pairs that are not in the store yet, and a view that
-    // stays in memory must not use TryGetMany, which may wait for the disk.
-    private readonly MvccView? _view = reader is MvccView { MayUseDisk: true } view ? view : null;
-    private Revisions _revisions;
-    private Places _places;
-    private PairAddress _last;
-    private int _count;
+    /// <summary>True if no place is empty.</summary>
+    public readonly bool IsComplete => _first is null && _all is null;
 
     /// <summary>Appends the pair of a version that the reader can reach. Each pair may be appended once.</summary>
     public void Append(PairAddress pair)
     {
-        if (_view is null)
+        if (!reader.MayReadLater(pair))
         {
             reader.CopyPair(pair, destination);
             return;
         }
 
-        if (_view.TryCopyAdjacent(pair, destination))
-            return;
-        _last = pair;
-        _revisions[_count] = pair.Revision;
-        _places[_count] = new ValuePlace(destination.WrittenCount, pair.Bytes);
+        var unread = new UnreadPair(pair.Revision, new ValuePlace(destination.WrittenCount, pair.Bytes));
         _ = destination.Take(pair.Bytes);
-        if (++_count == PairsMax)
-            Finish();
+        if (IsComplete)
+        {
+            _first = unread;
+            return;
+        }
+
+        MoveFirstToAll();
+        _all!.Add(unread);
     }
 
     /// <summary>Fills all places that are still empty. Call this before the buffer is read or sent.</summary>
     public void Finish()
     {
-        var revisions = ((Span<ItemRevision>)_revisions)[.._count];
-        var places = ((Span<ValuePlace>)_places)[.._count];
-        _count = 0;
-        if (places is [var only] && only.Start + only.Length == destination.WrittenCount)
+        while (!IsComplete)
+            ReadSome();
+    }
+
+    /// <summary>
+    /// Fills as many places as take a few milliseconds, so that a caller can let others work between the steps of a
+    /// large batch. No pair may be appended until the batch is complete.
+    /// </summary>
+    public void ReadSome()
+    {
+        if (_first is { Place: var place } only && place.Start + place.Length == destination.WrittenCount)
         {
             // Clients often read a single key again, so a lone pair is read with the lookup that fills the caches.
-            destination.TruncateTo(only.Start);
-            reader.CopyPair(_last, destination);
+            _first = null;
+            destination.TruncateTo(place.Start);
+            reader.CopyPair(new PairAddress(only.Revision, place.Length), destination);
+            return;
         }
-        else if (!places.IsEmpty)
-        {
-            revisions.Sort(places);
-            _view!.CopyMany(revisions, places, destination.Written(0, destination.WrittenCount));
-        }
+
+        MoveFirstToAll();
+        _all?.ReadSome(reader, destination.Written(0, destination.WrittenCount));
+        if (_all is { IsEmpty: true })
+            _all = null;
     }
 
-    [InlineArray(PairsMax)]
-    private struct Revisions
+    private void MoveFirstToAll()
     {
-        private ItemRevision _first;
-    }
-
-    [InlineArray(PairsMax)]
-    private struct Places
-    {
-        private ValuePlace _first;
+        if (_first is not { } first)
+            return;
+        _first = null;
+        _all = new UnreadPairs();
+        _all.Add(first);
     }
 }

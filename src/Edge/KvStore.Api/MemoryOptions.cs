@@ -33,6 +33,12 @@ public sealed record MemoryOptions
     public int PieceBytes { get; init; } = 256 << 10;
 
     /// <summary>
+    /// While memory is spare, a range of small, scattered pairs has pieces up to this size. One such piece holds a
+    /// hundred thousand values of 256 bytes. A client waits about a tenth of a second for its first byte.
+    /// </summary>
+    public int ScatteredPieceBytesMax { get; init; } = 32 << 20;
+
+    /// <summary>
     /// Limit for read responses that are built whole in memory: sorted ranges, transactions and JSON.
     /// </summary>
     public int BuiltResponseBytesMax { get; init; } = int.MaxValue;

@@ -4,9 +4,9 @@ using KvStore.Platform.Linux;
 namespace KvStore.RocksDb;
 
 /// <summary>
-/// Reads many keys with RocksDB's MultiGet, in groups of bounded size, and mostly without filling the block cache (ADR
-/// 0063). MultiGet reads one block after the other, so while values come from the disk, several threads read them. Any
-/// thread.
+/// Reads many keys, mostly without filling the block cache (ADR 0063). Keys that lie close together go to
+/// <see cref="DenseReads"/>. The others are searched with RocksDB's MultiGet, in groups of bounded size. MultiGet reads
+/// one block after the other, so while values come from the disk, several threads read them. Any thread.
 /// </summary>
 internal sealed class BatchReads(DatabaseHandle database, RocksStoreOptions options) : IDisposable
 {
@@ -32,6 +32,10 @@ internal sealed class BatchReads(DatabaseHandle database, RocksStoreOptions opti
     /// </summary>
     private const int ThreadsMax = 7;
 
+    /// <summary>After this many searches, a scan is tried again, because the keys may have come closer.</summary>
+    private const int SearchesBetweenScans = 256;
+
+    private readonly DenseReads _dense = new(options);
     private readonly ReadOptionsHandle _filling = new(upperBoundExclusive: [], fillCache: true, aheadBytes: 0);
     private readonly ReadOptionsHandle _passing = new(upperBoundExclusive: [], fillCache: false, aheadBytes: 0);
 
@@ -48,6 +52,63 @@ internal sealed class BatchReads(DatabaseHandle database, RocksStoreOptions opti
 
     /// <summary>Implements <see cref="IOrderedStore.TryGetMany"/>.</summary>
     public bool TryRead(
+        ReadOnlySpan<byte> keys,
+        ReadOnlySpan<ValuePlace> places,
+        Span<byte> destination,
+        DeletionMarks marks
+    )
+    {
+        var keyLength = keys.Length / Math.Max(places.Length, 1);
+        for (var done = 0; done < places.Length; )
+        {
+            done += Scan(keys[(done * keyLength)..], places[done..], destination, marks);
+            var count = Math.Min(places.Length - done, SearchesBetweenScans);
+            var searched = keys.Slice(done * keyLength, count * keyLength);
+            if (!TrySearch(searched, places.Slice(done, count), destination, marks))
+                return false;
+            done += count;
+        }
+
+        return true;
+    }
+
+    public void Dispose()
+    {
+        _dense.Dispose();
+        _filling.Dispose();
+        _passing.Dispose();
+    }
+
+    /// <summary>How many of the first values are read together: at least one, however large it is.</summary>
+    internal static int GroupLength(ReadOnlySpan<ValuePlace> places, int keysMax)
+    {
+        var bytes = (long)places[0].Length;
+        var count = 1;
+        while (count < Math.Min(places.Length, keysMax) && bytes + places[count].Length <= GroupBytesMax)
+            bytes += places[count++].Length;
+        return count;
+    }
+
+    /// <summary>Reads the first keys for as long as they lie close together, and returns their number.</summary>
+    private int Scan(
+        ReadOnlySpan<byte> keys,
+        ReadOnlySpan<ValuePlace> places,
+        Span<byte> destination,
+        DeletionMarks marks
+    )
+    {
+        var keyLength = keys.Length / places.Length;
+        // Only revisions are scanned: in both layouts, they are all in one family.
+        var areRevisions = RevisionKey.IsInTable(keys) && RevisionKey.IsInTable(keys[^keyLength..]);
+        if (!areRevisions || !DenseReads.IsWorthTrying(keys, places.Length))
+            return 0;
+        var before = PageCache.ReadsOfThread();
+        var count = _dense.Read(database.Values, keys, places, destination, marks);
+        NoteDiskReadsSince(before);
+        return count;
+    }
+
+    private bool TrySearch(
         ReadOnlySpan<byte> keys,
         ReadOnlySpan<ValuePlace> places,
         Span<byte> destination,
@@ -79,22 +140,6 @@ internal sealed class BatchReads(DatabaseHandle database, RocksStoreOptions opti
         }
 
         return true;
-    }
-
-    public void Dispose()
-    {
-        _filling.Dispose();
-        _passing.Dispose();
-    }
-
-    /// <summary>How many of the first values are read together: at least one, however large it is.</summary>
-    internal static int GroupLength(ReadOnlySpan<ValuePlace> places, int keysMax)
-    {
-        var bytes = (long)places[0].Length;
-        var count = 1;
-        while (count < Math.Min(places.Length, keysMax) && bytes + places[count].Length <= GroupBytesMax)
-            bytes += places[count++].Length;
-        return count;
     }
 
     private unsafe bool TryReadOverlapped(
@@ -137,12 +182,15 @@ internal sealed class BatchReads(DatabaseHandle database, RocksStoreOptions opti
         var read = Interlocked.Increment(ref _groups) % GroupsPerFill == 0 ? _filling : _passing;
         var before = PageCache.ReadsOfThread();
         var hasAll = family.TryGetMany(read, keys, places, destination);
-        if (PageCache.ReadsOfThread().HasWaitedForDiskSince(before))
-        {
-            _isCold = true;
-            options.ListReadDisk?.Invoke();
-        }
-
+        NoteDiskReadsSince(before);
         return hasAll;
+    }
+
+    private void NoteDiskReadsSince(ThreadReads before)
+    {
+        if (!PageCache.ReadsOfThread().HasWaitedForDiskSince(before))
+            return;
+        _isCold = true;
+        options.ListReadDisk?.Invoke();
     }
 }

@@ -23,7 +23,7 @@ public sealed class RocksOrderedStore : IOrderedStore
     /// processor time. With 128 or 256 KiB, a stream gets 5 % faster, but a page of 500 small keys reads data that it
     /// does not need.
     /// </summary>
-    private const int ScanReadBytes = 64 << 10;
+    internal const int ScanReadBytes = 64 << 10;
 
     /// <summary>
     /// Zero lets RocksDB grow its read-ahead as a scan goes on. A whole table on disk is then read up to a sixth faster

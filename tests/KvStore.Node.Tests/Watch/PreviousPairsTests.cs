@@ -18,7 +18,7 @@ public sealed class PreviousPairsTests
 
     [Theory]
     [InlineData(1, 10, 1, new int[0])]
-    [InlineData(PairBatch.PairsMax + 50, 10, 0, new[] { PairBatch.PairsMax, 50 })]
+    [InlineData(PreviousPairs.PairsMax + 50, 10, 0, new[] { PreviousPairs.PairsMax, 50 })]
     [InlineData(8, PreviousPairs.BytesMax / 4, 0, new[] { 3, 3, 2 })]
     [InlineData(2, PreviousPairs.BytesMax, 2, new int[0])]
     public void LiveEvents_AreReadInBoundedBatches(int count, int valueBytes, int gets, int[] batches)
@@ -62,14 +62,14 @@ public sealed class PreviousPairsTests
     [Fact]
     public void EventsOfOverlappingRanges_AreReadOnce()
     {
-        var keys = FillBackwards(PairBatch.PairsMax + 50);
+        var keys = FillBackwards(PreviousPairs.PairsMax + 50);
         _stream.Create("k", "l", previous: true);
         _stream.Create("k", "m", previous: true);
 
         Commit(keys.Select(Change.Delete));
 
         PreviousValues().Should().Equal(keys.Concat(keys));
-        _store.Rows.Batches.Should().Equal(PairBatch.PairsMax, 50);
+        _store.Rows.Batches.Should().Equal(PreviousPairs.PairsMax, 50);
     }
 
     [Fact]

@@ -41,7 +41,8 @@ public sealed class RangeLengthTests : IDisposable
                 Change();
                 using var view = _machine.Keys.OpenView();
                 piece.Clear();
-                pieces.Next(view, piece, bytesMax).Should().BeNull();
+                do pieces.Step(view, piece, bytesMax).Should().BeNull();
+                while (!pieces.IsPieceComplete);
                 piece.WrittenCount.Should().BeInRange(1, Math.Max(bytesMax, pieces.PairBytesMax + 16));
                 sent.AddRange(piece.WrittenSpan);
             }
@@ -67,7 +68,7 @@ public sealed class RangeLengthTests : IDisposable
             .Should()
             .BeNull();
 
-        pieces!.Next(renewed, new ByteWriter(), 1000).Should().Be(EtcdErrors.Corrupt);
+        pieces!.Step(renewed, new ByteWriter(), 1000).Should().Be(EtcdErrors.Corrupt);
     }
 
     [Fact]

@@ -63,6 +63,41 @@ public sealed class RangeSortTests : IDisposable
         error.Should().Be(EtcdErrors.ResponseTooLarge);
     }
 
+    /// <summary>The values are read in several batches, each in the order of writing, and many are equal.</summary>
+    [Theory]
+    [InlineData(SortOrder.Ascend, 0)]
+    [InlineData(SortOrder.Ascend, 500)]
+    [InlineData(SortOrder.Descend, 500)]
+    public void ByValue_OfALongList_KeepsEqualValuesInKeyOrder(SortOrder order, int limit)
+    {
+        var chance = new Random(2);
+        foreach (var keys in Enumerable.Range(0, 17_000).OrderBy(_ => chance.Next()).Chunk(100))
+        {
+            var puts = keys.Select(key => new PutRequest
+            {
+                Key = Machine.Bytes($"k{key}"),
+                Value = Machine.Bytes($"value {chance.Next(50)}"),
+            });
+            _machine.TxnDone(new TxnRequest { Success = { puts.Select(put => new RequestOp { RequestPut = put }) } });
+        }
+
+        var pairs = Evaluate(All(), int.MaxValue, out _).Kvs;
+        var expected =
+            order == SortOrder.Ascend
+                ? pairs.OrderBy(static pair => pair.Value.ToStringUtf8(), StringComparer.Ordinal)
+                : pairs.OrderByDescending(static pair => pair.Value.ToStringUtf8(), StringComparer.Ordinal);
+        var request = new RangeRequest(All())
+        {
+            SortTarget = SortTarget.Value,
+            SortOrder = order,
+            Limit = limit,
+        };
+
+        var sorted = Evaluate(request, int.MaxValue, out _).Kvs;
+
+        sorted.SequenceEqual(expected.Take(limit == 0 ? pairs.Count : limit)).Should().BeTrue();
+    }
+
     private static RangeRequest All() =>
         new() { Key = ByteString.CopyFromUtf8("k"), RangeEnd = ByteString.CopyFromUtf8("l") };
 

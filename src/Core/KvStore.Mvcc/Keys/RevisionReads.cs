@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// Reads stored pairs by revision. If pairs are read in the order in which they were written, a scan steps from one to
-/// the next, at a tenth of the cost of a search. An example is a list of keys loaded in bulk. One caller at a time; an
+/// Reads stored pairs one by one. If pairs are read in the order in which they were written, a scan steps from one to
+/// the next, at a tenth of the cost of a search. An example is a comparison of many values. One caller at a time; an
 /// open scan is held until the end. This is a struct, so that reading one key allocates nothing; do not copy it.
 /// </summary>
 /// <remarks>
@@ -40,21 +40,25 @@ internal struct RevisionReads(IOrderedStore store) : IDisposable
         StoreKeys.WriteRevisionKey(key, revision);
         if (!StaysInMemory)
             return TryCopyAdjacent(revision, destination) || store.TryGet(key, destination);
-        if (!store.TryGetFromMemory(key, destination))
+        if (!TryCopyFromMemory(revision, destination))
             throw new StorageException(StorageFailure.NotInMemory, "the pair is on disk");
         return true;
     }
 
-    /// <summary>
-    /// Appends the pair if it continues a run of adjacent revisions. Otherwise returns false and appends nothing, and
-    /// the caller has to look the pair up.
-    /// </summary>
-    public bool TryCopyAdjacent(ItemRevision revision, ByteWriter destination)
+    public readonly bool TryCopyFromMemory(ItemRevision revision, ByteWriter destination)
     {
-        // A caller that got false may ask for the same pair again through TryCopy. That second call must not reset the
-        // count of adjacent reads.
-        if (revision == _last)
-            return false;
+        Span<byte> key = stackalloc byte[StoreKeys.RevisionKeyBytes];
+        StoreKeys.WriteRevisionKey(key, revision);
+        return store.TryGetFromMemory(key, destination);
+    }
+
+    public void Dispose() => EndScan();
+
+    /// <summary>
+    /// Appends the pair if it continues a run of adjacent revisions. Otherwise returns false and appends nothing.
+    /// </summary>
+    private bool TryCopyAdjacent(ItemRevision revision, ByteWriter destination)
+    {
         var isNear = revision > _last && revision.Main.Value - _last.Main.Value <= 1;
         _last = revision;
         if (!isNear)
@@ -65,17 +69,6 @@ internal struct RevisionReads(IOrderedStore store) : IDisposable
             return TryStep(revision, destination);
         return false;
     }
-
-    /// <summary>
-    /// Closes the store scan. The next read reopens it at once if its revision is adjacent to the last one read.
-    /// </summary>
-    public void Pause()
-    {
-        _scan?.Dispose();
-        _scan = null;
-    }
-
-    public void Dispose() => EndScan();
 
     private bool TryStep(ItemRevision revision, ByteWriter destination)
     {
@@ -101,6 +94,7 @@ internal struct RevisionReads(IOrderedStore store) : IDisposable
     private void EndScan()
     {
         _near = 0;
-        Pause();
+        _scan?.Dispose();
+        _scan = null;
     }
 }

@@ -16,6 +16,9 @@ internal sealed class PreviousPairs
     /// </summary>
     internal const int BytesMax = 256 << 10;
 
+    /// <summary>Limits the tables of a batch of tiny pairs.</summary>
+    internal const int PairsMax = 1024;
+
     private readonly List<PairAddress> _addresses = [];
     private readonly Dictionary<PairAddress, int> _starts = [];
     private readonly ByteWriter _pairs = new();
@@ -31,7 +34,7 @@ internal sealed class PreviousPairs
         // If a transaction puts a key and then deletes it, both events have the same prev_kv.
         if (Contains(address))
             return true;
-        var fits = _addresses.Count < PairBatch.PairsMax && address.Bytes <= BytesMax - _bytes;
+        var fits = _addresses.Count < PairsMax && address.Bytes <= BytesMax - _bytes;
         if (!fits && _addresses.Count > 0)
             return false;
         _addresses.Add(address);

@@ -88,21 +88,35 @@ internal sealed class CommandResponse(MvccReader reader, ApplierOptions options)
         }
     }
 
-    public void WritePair(int field, in KeyVersion version)
+    public void WritePairs(int field, IEnumerable<PairAddress> pairs)
     {
         if (!_isWanted)
             return;
-        if (Body.WrittenCount > BytesMax - version.StoredBytes)
+        var bytes = 0L;
+        foreach (var pair in pairs)
+            bytes += 1L + Wire.VarintSize((ulong)pair.Bytes) + pair.Bytes;
+        if (bytes > BytesMax - Body.WrittenCount)
+        {
             Drop();
-        else
-            Reserve(FrameBytesMax + (long)version.StoredBytes);
-        if (!_isWanted)
             return;
-        Body.WriteTag(field, Wire.WireType.LengthDelimited);
-        Body.WriteVarint((ulong)version.StoredBytes);
+        }
+
         try
         {
-            reader.CopyKeyValue(version, Body);
+            Body.Reserve(FrameBytesMax + bytes);
+            var batch = new PairBatch(reader, Body);
+            foreach (var pair in pairs)
+            {
+                Body.WriteTag(field, Wire.WireType.LengthDelimited);
+                Body.WriteVarint((ulong)pair.Bytes);
+                batch.Append(pair);
+            }
+
+            batch.Finish();
+        }
+        catch (OutOfMemoryException)
+        {
+            Drop();
         }
         catch (StorageException)
         {

@@ -106,7 +106,7 @@ internal sealed class KvApplier
     public void WritePut(in PutFields put, in PutOutcome result)
     {
         if (put.PreviousWanted && result.Previous is { } previous)
-            _response.WritePair(PutPreviousField, previous);
+            _response.WritePairs(PutPreviousField, [previous.Address]);
     }
 
     /// <summary>Deletes a range in the current transaction. The list is valid until the next delete.</summary>
@@ -127,10 +127,14 @@ internal sealed class KvApplier
         if (_response.Next() is not { } body)
             return;
         body.WriteInt64Field(DeletedField, deleted.Count);
-        if (!delete.PreviousWanted)
-            return;
+        if (delete.PreviousWanted)
+            _response.WritePairs(DeletePreviousField, PreviousPairsOf(deleted));
+    }
+
+    private static IEnumerable<PairAddress> PreviousPairsOf(IReadOnlyList<DeletedKey> deleted)
+    {
         foreach (var key in deleted)
-            _response.WritePair(DeletePreviousField, key.Previous);
+            yield return key.Previous.Address;
     }
 
     private void Reattach(ReadOnlySpan<byte> key, LeaseId before, LeaseId after)

@@ -13,6 +13,9 @@ namespace KvStore.StateMachine;
 /// <param name="HasMore">True if the limit leaves pairs out.</param>
 public readonly record struct RangeLength(long Pairs, long Bytes, int PairBytesMax, bool HasMore)
 {
+    /// <summary>How many pairs were written earlier than the pair before them.</summary>
+    public long StepsBack { get; private init; }
+
     /// <summary>Measures the range as if read in key order. Zero if its revision cannot be read.</summary>
     public static RangeLength Of(MvccReader reader, in RangeFields range)
     {
@@ -41,19 +44,23 @@ public readonly record struct RangeLength(long Pairs, long Bytes, int PairBytesM
         var pairs = 0L;
         var bytes = 0L;
         var pairBytesMax = 0;
+        var stepsBack = 0L;
+        var last = default(ItemRevision);
         do
         {
             var version = cursor.Version;
             if (!RangeEvaluator.Passes(range, version))
                 continue;
             if (range.Limit > 0 && pairs == range.Limit)
-                return new RangeLength(pairs, bytes, pairBytesMax, HasMore: true);
+                return new RangeLength(pairs, bytes, pairBytesMax, HasMore: true) { StepsBack = stepsBack };
             var pair = OfPair(range, range.KeysOnly ? cursor.Key : default, version);
             pairs++;
             bytes += pair;
             pairBytesMax = Math.Max(pairBytesMax, pair);
+            stepsBack += version.Modified < last ? 1 : 0;
+            last = version.Modified;
         } while (bytes <= bytesMax && cursor.MoveNext());
-        return new RangeLength(pairs, bytes, pairBytesMax, HasMore: false);
+        return new RangeLength(pairs, bytes, pairBytesMax, HasMore: false) { StepsBack = stepsBack };
     }
 
     /// <summary>

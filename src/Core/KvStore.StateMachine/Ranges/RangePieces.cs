@@ -6,7 +6,7 @@ namespace KvStore.StateMachine;
 
 /// <summary>
 /// The body of one <c>RangeResponse</c> in key order, written in pieces. Its length is known before the first value is
-/// read, so it can be sent while it is read. Between two pieces, only a key and a revision are kept. One caller at a
+/// read, so it can be sent while it is read. Between two pieces, only a key and a revision are needed. One caller at a
 /// time.
 /// </summary>
 public sealed class RangePieces
@@ -14,10 +14,23 @@ public sealed class RangePieces
     /// <summary>The maximum size of the <c>more</c> and <c>count</c> fields, which follow the pairs.</summary>
     private const int EndBytesMax = 16;
 
+    /// <summary>Until a piece is read, it keeps 24 bytes for each pair, and as many again to sort them.</summary>
+    private const int PiecePairsMax = 128 << 10;
+
+    /// <summary>A shorter list, such as a page of Kubernetes, seldom has several pairs in one block.</summary>
+    private const int ScatteredPairsMin = 1024;
+
+    /// <summary>Larger pairs have a block of the store to themselves.</summary>
+    private const int ScatteredPairBytesMax = 6 << 10;
+
+    /// <summary>A list whose pairs follow each other in runs of this length shares blocks even in small pieces.</summary>
+    private const int OrderedRunPairsMin = 32;
+
     private readonly ReadOnlyMemory<byte> _request;
     private readonly ByteWriter _end = new(2 * EndBytesMax);
     private byte[] _next;
     private long _pairsLeft;
+    private PairBatch _batch;
 
     private RangePieces(MvccReader reader, ReadOnlyMemory<byte> request, in RangeFields range)
     {
@@ -31,6 +44,11 @@ public sealed class RangePieces
         _pairsLeft = length.Pairs;
         BytesLeft = length.Bytes + _end.WrittenCount;
         PairBytesMax = length.PairBytesMax;
+        IsScattered =
+            !range.KeysOnly
+            && length.Pairs >= ScatteredPairsMin
+            && length.Bytes / length.Pairs <= ScatteredPairBytesMax
+            && length.StepsBack > length.Pairs / OrderedRunPairsMin;
     }
 
     /// <summary>The store's revision when the range was measured.</summary>
@@ -39,10 +57,21 @@ public sealed class RangePieces
     /// <summary>The revision at which the range is read.</summary>
     public Revision Revision { get; }
 
-    /// <summary>The length of all pieces that are not written yet.</summary>
+    /// <summary>The length of all pieces that have not begun yet.</summary>
     public long BytesLeft { get; private set; }
 
     public int PairBytesMax { get; }
+
+    /// <summary>
+    /// True if many small pairs lie in the store in another order than their keys. Each piece then reads most blocks
+    /// of the range again, so larger pieces are cheaper.
+    /// </summary>
+    public bool IsScattered { get; }
+
+    /// <summary>False while the piece that has begun lacks values, and must not be sent.</summary>
+    public bool IsPieceComplete => _batch.IsComplete;
+
+    public bool IsFinished => BytesLeft == 0 && IsPieceComplete;
 
     /// <summary>True if the request can be answered in pieces: it needs no sorting and is not count_only.</summary>
     public static bool CanAnswer(ReadOnlySpan<byte> request) =>
@@ -61,16 +90,26 @@ public sealed class RangePieces
     }
 
     /// <summary>
-    /// Appends as many whole pairs as fit into <paramref name="bytesMax"/>, and at least one. Each call may use another
-    /// reader that can read <see cref="Revision"/>. If the pairs differ from those measured, the store was repaired
-    /// meanwhile: the result is an error, and the piece must not be sent.
+    /// Works for a few milliseconds. If the last piece is complete, this begins the next: it appends as many whole
+    /// pairs as fit into <paramref name="bytesMax"/>, and at least one. Otherwise it reads more of the piece's values.
     /// </summary>
-    public EtcdError? Next(MvccReader reader, ByteWriter body, int bytesMax)
+    /// <remarks>
+    /// Each piece may use another reader that can read <see cref="Revision"/>. If the pairs differ from those measured,
+    /// the store was repaired meanwhile: the result is an error, and the piece must not be sent.
+    /// </remarks>
+    public EtcdError? Step(MvccReader reader, ByteWriter body, int bytesMax)
     {
+        if (!IsPieceComplete)
+        {
+            _batch.ReadSome();
+            return null;
+        }
+
         var start = body.WrittenCount;
         body.Reserve(Math.Min(BytesLeft + EndBytesMax, Math.Max(bytesMax, PairBytesMax + EndBytesMax)));
         if (!TryWritePairs(reader, body, start + bytesMax - EndBytesMax))
             return EtcdErrors.Corrupt;
+        _batch.ReadSome();
         if (_pairsLeft == 0)
             body.Write(_end.WrittenSpan);
         BytesLeft -= body.WrittenCount - start;
@@ -80,30 +119,27 @@ public sealed class RangePieces
     private bool TryWritePairs(MvccReader reader, ByteWriter body, int endMax)
     {
         var range = Fields(_request);
-        var start = body.WrittenCount;
         var cursor = reader.Seek(_next, range.End, Revision);
-        var batch = new PairBatch(reader, body);
-        while (_pairsLeft > 0)
+        _batch = new PairBatch(reader, body);
+        for (var pairs = 0; _pairsLeft > 0; )
         {
             if (!cursor.MoveNext())
                 return false;
             var version = cursor.Version;
             if (!RangeEvaluator.Passes(range, version))
                 continue;
-            if (
-                body.WrittenCount > start
-                && RangeLength.OfPair(range, cursor.Key, version) > endMax - body.WrittenCount
-            )
+            var fits = RangeLength.OfPair(range, cursor.Key, version) <= endMax - body.WrittenCount;
+            if (pairs == PiecePairsMax || (pairs > 0 && !fits))
             {
                 _next = cursor.Key.ToArray();
                 break;
             }
 
-            RangeEvaluator.WritePair(ref batch, range, cursor.Key, version, body);
+            RangeEvaluator.WritePair(ref _batch, range, cursor.Key, version, body);
+            pairs++;
             _pairsLeft--;
         }
 
-        batch.Finish();
         return true;
     }
 

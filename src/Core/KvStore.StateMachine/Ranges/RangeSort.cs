@@ -1,4 +1,4 @@
-using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
 using KvStore.Mvcc;
 using KvStore.Primitives;
 using KvStore.Protocol;
@@ -6,36 +6,38 @@ using KvStore.Protocol;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// Answers a Range with sorting. It collects the metadata of the pairs in the range, sorts them, and copies them up to
-/// the limit. With a limit, it keeps only the first pairs so far, so the first or last key of any range needs little
-/// memory. Equal pairs stay in key order, in both directions; in etcd their order is undefined.
+/// Answers a Range with sorting. It offers the pairs of the range to <see cref="FirstPairs"/>, and copies those that
+/// remain. Values are read only for the response, and to sort by value.
 /// </summary>
 internal static class RangeSort
 {
     /// <summary>
-    /// At least this many pairs beyond the limit are collected before the list is sorted and trimmed.
+    /// To sort by value, this many pairs are read in the store's order, in which they share blocks. Their addresses
+    /// take 400 KB.
     /// </summary>
-    private const int SurplusMin = 64;
+    private const int UnreadPairsMax = 16 << 10;
+
+    /// <summary>Values are read into a buffer of this size, unless one is larger.</summary>
+    private const int ReadBytesMax = 256 << 10;
 
     public static EtcdError? Write(MvccReader reader, in RangeFields range, Revision at, ByteWriter body, int bytesMax)
     {
-        var bytes = new ByteWriter();
-        var pairs = new List<Pair>();
-        if (Collect(reader, range, at, pairs, ref bytes, bytesMax) is { } error)
-            return error;
-        Sort(range, pairs, bytes);
+        var first = new FirstPairs(range, bytesMax);
+        if (!TryCollect(reader, range, at, first))
+            return EtcdErrors.ResponseTooLarge;
+        first.Sort();
 
-        var limited = range.Limit > 0 && pairs.Count > range.Limit;
-        var count = limited ? (int)range.Limit : pairs.Count;
+        var limited = range.Limit > 0 && first.Count > range.Limit;
+        var count = limited ? (int)range.Limit : first.Count;
         var start = body.WrittenCount;
         var batch = new PairBatch(reader, body);
         for (var i = 0; i < count; i++)
         {
-            var pair = pairs[i];
-            var key = bytes.WrittenSpan.Slice(pair.KeyStart, pair.KeyLength);
-            if (body.WrittenCount - start > bytesMax - RangeLength.OfPair(range, key, pair.Version))
+            var version = first.VersionAt(i);
+            var key = first.KeyAt(i);
+            if (body.WrittenCount - start > bytesMax - RangeLength.OfPair(range, key, version))
                 return EtcdErrors.ResponseTooLarge;
-            RangeEvaluator.WritePair(ref batch, range, key, pair.Version, body);
+            RangeEvaluator.WritePair(ref batch, range, key, version, body);
         }
 
         batch.Finish();
@@ -51,86 +53,100 @@ internal static class RangeSort
         var all = range with { Limit = 0 };
         var sent = RangeLength.Of(reader, all);
         var limit = range.Limit > 0 ? Math.Min(range.Limit, sent.Pairs) : sent.Pairs;
-        var collected = Math.Min(sent.Pairs, (2 * (limit + 1)) + SurplusMin);
+        var collected = Math.Min(sent.Pairs, FirstPairs.HeldAtMost(limit));
         var copied =
             range.SortTarget == SortTargets.Value ? RangeLength.Of(reader, all with { KeysOnly = false })
             : range.KeysOnly ? sent
             : default;
-        return Math.Max(collected * Unsafe.SizeOf<Pair>(), Math.Max(AtMost(sent, limit), AtMost(copied, collected)));
+        return Math.Max(collected * FirstPairs.PairBytes, Math.Max(AtMost(sent, limit), AtMost(copied, collected)));
 
         static long AtMost(in RangeLength length, long pairs) => Math.Min(length.Bytes, pairs * length.PairBytesMax);
     }
 
-    private static EtcdError? Collect(
-        MvccReader reader,
-        in RangeFields range,
-        Revision at,
-        List<Pair> pairs,
-        ref ByteWriter bytes,
-        int bytesMax
-    )
+    /// <summary>False if the pairs need too much memory.</summary>
+    private static bool TryCollect(MvccReader reader, in RangeFields range, Revision at, FirstPairs first)
     {
-        var byValue = range.SortTarget == SortTargets.Value;
+        var unread = range.SortTarget == SortTargets.Value ? new List<UnreadValue>() : null;
         var left = FetchLimit(range);
-        // Keep one pair beyond the limit, to know whether to set `more`.
-        var kept = range.Limit is > 0 and < int.MaxValue ? (int)range.Limit + 1 : int.MaxValue;
         var keyOrder = 0;
-        var stored = new ByteWriter();
         var cursor = reader.Seek(range.Key, range.End, at);
         while (left-- > 0 && cursor.MoveNext())
         {
             var version = cursor.Version;
             if (!RangeEvaluator.Passes(range, version))
                 continue;
-            var pair = new Pair { Version = version, KeyOrder = keyOrder++ };
-            if (range.KeysOnly)
+            keyOrder++;
+            if (unread is null)
             {
-                pair.KeyStart = bytes.WrittenCount;
-                pair.KeyLength = cursor.Key.Length;
-                bytes.Write(cursor.Key);
+                if (!first.TryAdd(range.KeysOnly ? cursor.Key : default, version, value: default, keyOrder))
+                    return false;
+                continue;
             }
 
-            if (byValue)
-            {
-                stored.Clear();
-                reader.CopyKeyValue(version, stored);
-                var value = KeyValueFields.ValueOf(stored.WrittenSpan);
-                pair.ValueStart = bytes.WrittenCount;
-                pair.ValueLength = value.Length;
-                bytes.Write(value);
-            }
-
-            // Values and pairs are kept in memory until they are sorted, so they count against the same limit as the
-            // response.
-            if (bytes.WrittenCount > bytesMax || pairs.Count > bytesMax / Unsafe.SizeOf<Pair>())
-                return EtcdErrors.ResponseTooLarge;
-            pairs.Add(pair);
-            if (pairs.Count - kept >= Math.Max(kept, SurplusMin))
-                bytes = KeepFirst(range, pairs, bytes, kept);
+            unread.Add(new UnreadValue(version.Address, keyOrder));
+            if (unread.Count == UnreadPairsMax && !TryCollectValues(reader, at, unread, first))
+                return false;
         }
 
-        return null;
+        return unread is null || TryCollectValues(reader, at, unread, first);
     }
 
-    /// <summary>
-    /// Sorts the pairs and keeps the first <paramref name="count"/>. Returns a buffer with only their keys and values.
-    /// </summary>
-    private static ByteWriter KeepFirst(in RangeFields range, List<Pair> pairs, ByteWriter bytes, int count)
+    /// <summary>Reads the values in the store's order, offers their pairs, and empties the list.</summary>
+    private static bool TryCollectValues(MvccReader reader, Revision at, List<UnreadValue> unread, FirstPairs first)
     {
-        Sort(range, pairs, bytes);
-        pairs.RemoveRange(count, pairs.Count - count);
-        if (bytes.WrittenCount == 0)
-            return bytes;
-        var kept = new ByteWriter();
-        for (var i = 0; i < count; i++)
+        var rest = CollectionsMarshal.AsSpan(unread);
+        StoreOrder.Sort(rest);
+        var stored = new ByteWriter();
+        while (!rest.IsEmpty)
         {
-            var pair = pairs[i];
-            pairs[i] = pair with { KeyStart = kept.WrittenCount, ValueStart = kept.WrittenCount + pair.KeyLength };
-            kept.Write(bytes.WrittenSpan.Slice(pair.KeyStart, pair.KeyLength));
-            kept.Write(Value(bytes, pair));
+            var count = ReadFirst(reader, rest, stored);
+            var start = 0;
+            foreach (var (address, keyOrder) in rest[..count])
+            {
+                if (!TryCollectValue(reader, at, stored.WrittenSpan.Slice(start, address.Bytes), keyOrder, first))
+                    return false;
+                start += address.Bytes;
+            }
+
+            rest = rest[count..];
         }
 
-        return kept;
+        stored.Release();
+        unread.Clear();
+        return true;
+    }
+
+    /// <summary>Replaces the buffer's content with the first pairs, back to back, and returns their number.</summary>
+    private static int ReadFirst(MvccReader reader, ReadOnlySpan<UnreadValue> unread, ByteWriter stored)
+    {
+        var count = 1;
+        long bytes = unread[0].Address.Bytes;
+        while (count < unread.Length && bytes + unread[count].Address.Bytes <= ReadBytesMax)
+            bytes += unread[count++].Address.Bytes;
+        stored.Clear();
+        stored.Reserve(bytes);
+        var batch = new PairBatch(reader, stored);
+        foreach (var pair in unread[..count])
+            batch.Append(pair.Address);
+        batch.Finish();
+        return count;
+    }
+
+    private static bool TryCollectValue(
+        MvccReader reader,
+        Revision at,
+        ReadOnlySpan<byte> stored,
+        int keyOrder,
+        FirstPairs first
+    )
+    {
+        var value = KeyValueFields.ValueOf(stored);
+        if (first.IsBeyondLimit(value, keyOrder))
+            return true;
+        var key = StoredRevisions.KeyOf(stored);
+        var exists = reader.TryGet(key, at, out var version);
+        Check.That(exists, "a stored pair has the key under which the index lists it");
+        return first.TryAdd(key, version, value, keyOrder);
     }
 
     private static long FetchLimit(in RangeFields range)
@@ -139,46 +155,8 @@ internal static class RangeSort
         return unlimited || range.Limit == long.MaxValue ? long.MaxValue : range.Limit + 1;
     }
 
-    private static void Sort(in RangeFields range, List<Pair> pairs, ByteWriter bytes)
+    private readonly record struct UnreadValue(PairAddress Address, int KeyOrder) : IStoredPair
     {
-        var sign = range.SortOrder == SortOrders.Descend ? -1 : 1;
-        if (range.SortTarget == SortTargets.Key)
-        {
-            pairs.Sort((left, right) => sign * left.KeyOrder.CompareTo(right.KeyOrder));
-            return;
-        }
-
-        var target = range.SortTarget;
-        pairs.Sort(
-            (left, right) =>
-            {
-                var order =
-                    target == SortTargets.Value
-                        ? Value(bytes, left).SequenceCompareTo(Value(bytes, right))
-                        : Number(target, left.Version).CompareTo(Number(target, right.Version));
-                return order != 0 ? sign * order : left.KeyOrder.CompareTo(right.KeyOrder);
-            }
-        );
-    }
-
-    private static ReadOnlySpan<byte> Value(ByteWriter bytes, in Pair pair) =>
-        bytes.WrittenSpan.Slice(pair.ValueStart, pair.ValueLength);
-
-    private static long Number(int target, in KeyVersion version) =>
-        target switch
-        {
-            SortTargets.Version => version.Version,
-            SortTargets.Create => version.Created.Value,
-            _ => version.Modified.Main.Value,
-        };
-
-    private record struct Pair
-    {
-        public KeyVersion Version;
-        public int KeyStart;
-        public int KeyLength;
-        public int ValueStart;
-        public int ValueLength;
-        public int KeyOrder;
+        public ItemRevision Revision => Address.Revision;
     }
 }

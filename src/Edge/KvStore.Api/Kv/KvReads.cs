@@ -1,3 +1,4 @@
+using System.Numerics;
 using Grpc.Core;
 using KvStore.Grpc.Server;
 using KvStore.Node;
@@ -153,8 +154,9 @@ internal sealed class KvReads(
 
         if (node.Damage is not null && await RehearseAsync(call, request).ConfigureAwait(false) is { } failed)
             return new Read(failed);
+        var readBytes = pieces.IsScattered ? HoldLargePiece(call, pieces.BytesLeft, bytesMax) : pieceBytes;
         var range = new LargeRange(pieces, Bodies, pieceBytes, piece =>
-            ReadWithPermitAsync(call, () => view.Next(piece, pieceBytes))
+            ReadPieceAsync(call, pieces, () => view.Step(piece, readBytes))
         )
         {
             Head = head,
@@ -164,6 +166,33 @@ internal sealed class KvReads(
             Answer = range,
             Revision = pieces.HeaderRevision,
         };
+    }
+
+    /// <summary>Returns the size of the largest useful piece for which the member has memory to spare.</summary>
+    private int HoldLargePiece(GrpcCall call, long rangeBytes, int heldBytes)
+    {
+        var useful = Math.Min(rangeBytes, options.Memory.ScatteredPieceBytesMax);
+        // Pooled arrays have sizes that are powers of two.
+        for (var bytes = (int)BitOperations.RoundUpToPowerOf2((uint)useful); bytes > heldBytes; bytes /= 2)
+        {
+            if (call.TryHoldSpare(bytes))
+                return bytes;
+        }
+
+        return options.Memory.PieceBytes;
+    }
+
+    /// <summary>Between the steps of a large piece, other calls get the permit and the thread.</summary>
+    private async ValueTask<EtcdError?> ReadPieceAsync(GrpcCall call, RangePieces pieces, Func<EtcdError?> step)
+    {
+        while (true)
+        {
+            var error = await ReadWithPermitAsync(call, step).ConfigureAwait(false);
+            if (error is not null || pieces.IsPieceComplete)
+                return error;
+            await Task.Yield();
+            call.CancellationToken.ThrowIfCancellationRequested();
+        }
     }
 
     /// <summary>
@@ -178,7 +207,7 @@ internal sealed class KvReads(
         while (error is null && pieces!.BytesLeft > 0)
         {
             piece.Clear();
-            error = await ReadWithPermitAsync(call, () => pieces.Next(view, piece, options.Memory.PieceBytes))
+            error = await ReadPieceAsync(call, pieces, () => pieces.Step(view, piece, options.Memory.PieceBytes))
                 .ConfigureAwait(false);
         }
 

@@ -49,8 +49,11 @@ internal sealed class RangeView : IDisposable
             );
     }
 
-    /// <summary>Appends the next piece, and closes the view after the last one. May wait for the disk.</summary>
-    public EtcdError? Next(ByteWriter piece, int bytesMax)
+    /// <summary>
+    /// Begins the next piece, or reads more of an incomplete one. Closes the view after the last piece. May wait for
+    /// the disk.
+    /// </summary>
+    public EtcdError? Step(ByteWriter piece, int bytesMax)
     {
         lock (_lock)
         {
@@ -60,9 +63,8 @@ internal sealed class RangeView : IDisposable
                 Renew();
             if (_view is null)
                 return EtcdErrors.Compacted;
-            var error = _pieces.Next(_view, piece, bytesMax);
-            _view.PauseList();
-            if (error is not null || _pieces.BytesLeft == 0)
+            var error = _pieces.Step(_view, piece, bytesMax);
+            if (error is not null || _pieces.IsFinished)
                 Close();
             return error;
         }
@@ -102,8 +104,10 @@ internal sealed class RangeView : IDisposable
         var newest = _node.OpenView();
         if (newest.Compacted <= _pieces.Revision)
         {
-            _view.Dispose();
-            _view = newest;
+            // A piece is read from the view in which it began, because a repair may replace the store.
+            if (_pieces.IsPieceComplete)
+                (_view, newest) = (newest, _view);
+            newest.Dispose();
             return;
         }
 

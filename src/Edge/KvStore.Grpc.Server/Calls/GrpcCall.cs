@@ -271,6 +271,12 @@ public class GrpcCall : IHttpRequestLifetimeFeature
         return true;
     }
 
+    /// <summary>
+    /// Raises the reservation of <see cref="CanHoldAnswer"/> to this size, if the member has that memory to spare.
+    /// </summary>
+    public bool TryHoldSpare(long bytes) =>
+        Answer is not null && _middleware.Options.Answers.TryGrowIntoSpare(Answer, MemoryOf(bytes));
+
     /// <summary>False if the wait for memory takes longer than <paramref name="limit"/>.</summary>
     public async ValueTask<bool> UntilAnswerFitsAsync(long bytes, TimeSpan limit)
     {

@@ -22,6 +22,9 @@ public sealed class SharedBudget
     /// </summary>
     private const int HeapShare = 4;
 
+    /// <summary>Memory is spare while at most a quarter of the budget is held.</summary>
+    private const int SpareShare = 4;
+
     private static readonly TimeSpan _checkInterval = TimeSpan.FromSeconds(1);
 
     /// <summary>
@@ -168,6 +171,21 @@ public sealed class SharedBudget
         {
             Count(answer, Counted(bytes));
             Admit();
+        }
+    }
+
+    /// <summary>
+    /// Enlarges an answer that only gets cheaper by it. False unless most of the budget stays free, so that such
+    /// answers leave room for a crowd of others, however slow their clients are.
+    /// </summary>
+    internal bool TryGrowIntoSpare(BudgetHold answer, long bytes)
+    {
+        lock (_lock)
+        {
+            if (_waiting.Count > 0 || _heldBytes - answer.Bytes + bytes > _bytesMax / SpareShare)
+                return false;
+            Count(answer, bytes);
+            return true;
         }
     }
 

@@ -396,6 +396,12 @@ internal static unsafe partial class RocksDbNative
     internal static partial void rocksdb_readoptions_set_readahead_size(ReadOptionsHandle options, nuint value);
 
     [LibraryImport(Library)]
+    internal static partial void rocksdb_readoptions_set_max_skippable_internal_keys(
+        ReadOptionsHandle options,
+        ulong value
+    );
+
+    [LibraryImport(Library)]
     internal static partial void rocksdb_readoptions_set_read_tier(ReadOptionsHandle options, int tier);
 
     [LibraryImport(Library)]

@@ -119,6 +119,14 @@ internal sealed unsafe class ReadOptionsHandle : RocksHandle
         return options;
     }
 
+    /// <summary>Options for an iterator that becomes invalid instead of skipping many tombstones in one move.</summary>
+    public static ReadOptionsHandle ForShortSteps(int aheadBytes, int tombstonesMax)
+    {
+        var options = new ReadOptionsHandle(upperBoundExclusive: [], fillCache: false, aheadBytes);
+        RocksDbNative.rocksdb_readoptions_set_max_skippable_internal_keys(options, (ulong)tombstonesMax);
+        return options;
+    }
+
     protected override void Destroy(nint pointer)
     {
         RocksDbNative.rocksdb_readoptions_destroy(pointer);
