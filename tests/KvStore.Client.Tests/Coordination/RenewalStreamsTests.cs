@@ -15,6 +15,8 @@ public sealed class RenewalStreamsTests : IAsyncLifetime
     /// <summary>The fake member holds back its answers for this lease until <see cref="_release"/> is set.</summary>
     private const long SlowLease = -1;
 
+    private const long TwiceAnsweredLease = -2;
+
     private static readonly TimeSpan _period = TimeSpan.FromSeconds(TimeToLiveSeconds / 3);
     private static readonly TimeSpan _keepTime = TimeSpan.FromMilliseconds(250);
 
@@ -69,6 +71,14 @@ public sealed class RenewalStreamsTests : IAsyncLifetime
 
         Task UntilPausesAsync(int count) =>
             Until.TrueAsync(() => _time.Timers.Count(timer => timer.IsDelay && timer.DueTime == _period) >= count);
+    }
+
+    [Fact]
+    public async Task SurplusAnswer_DoesNotCountForTheNextLease()
+    {
+        await RenewAsync(TwiceAnsweredLease);
+
+        (await RenewAsync(1)).Should().Be(1);
     }
 
     [Fact]
@@ -149,7 +159,10 @@ public sealed class RenewalStreamsTests : IAsyncLifetime
                         _renewals.Enqueue(stream);
                         if (lease == SlowLease)
                             await _release.Task.WaitAsync(call.CancellationToken);
-                        await responses.WriteAsync(new LeaseKeepAliveResponse { ID = lease, TTL = TimeToLiveSeconds });
+                        var answer = new LeaseKeepAliveResponse { ID = lease, TTL = TimeToLiveSeconds };
+                        await responses.WriteAsync(answer);
+                        if (lease == TwiceAnsweredLease)
+                            await responses.WriteAsync(answer);
                         if (_endAfterAnswer is { } end)
                             throw ScriptedMember.Refusal(end);
                     }
