@@ -57,10 +57,12 @@ internal sealed class StoreProbe
         if (view.Current.Value <= 0)
             return false;
         var (version, next) = Find(view, _position);
-        if (version is not null && !view.TryCopyFromMemory(version.Value.Modified, new ByteWriter()))
-            return false;
-        _position = next;
-        return true;
+        var pair = new ByteWriter();
+        var isRead = version is null || view.TryCopyFromMemory(version.Value.Modified, pair);
+        pair.Release();
+        if (isRead)
+            _position = next;
+        return isRead;
     }
 
     private Outcome Read()
@@ -69,9 +71,10 @@ internal sealed class StoreProbe
         if (view.Current.Value <= 0)
             return new Outcome("no data");
         var (version, next) = Find(view, _position);
+        var failure = version is null ? null : FailureOf(view, version.Value);
         // The next probe goes on after an unreadable pair, so that one bad block does not keep the member unready.
         _position = next;
-        return new Outcome(version is null ? null : FailureOf(view, version.Value));
+        return new Outcome(failure);
     }
 
     /// <summary>The pair at a position, or the last one before the end of the keys, and the next position.</summary>
