@@ -70,8 +70,16 @@ public sealed class ReadAuthorizerTests : IAsyncLifetime, IDisposable
         var member = _host.Member;
         var before = member.Auth.Revision;
         member.Apply(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = 7, TTL = 600 }, Root);
-        void AddRole() => member.Apply(CommandKind.RoleAdd, new AuthRoleAddRequest { Name = "other" }, Root);
-        member.AtNextProposal = () => member.BeforeNextView = AddRole;
+        // Only an entry that has a predecessor reads the queue.
+        var holder = ByteString.CopyFrom([.. Key.Span, .. "/1"u8]);
+        member.Apply(CommandKind.Put, new PutRequest { Key = holder }, Root);
+        void ReleaseAndAddRole()
+        {
+            member.Apply(CommandKind.DeleteRange, new DeleteRangeRequest { Key = holder }, Root);
+            member.Apply(CommandKind.RoleAdd, new AuthRoleAddRequest { Name = "other" }, Root);
+        }
+
+        member.AtNextProposal = () => member.BeforeNextView = ReleaseAndAddRole;
         var request = new LockRequest { Name = Key, Lease = 7 };
 
         var granted = await _host.CallAsync<LockResponse>(GrpcPaths.Lock, request, As("token.1"));

@@ -28,6 +28,14 @@ public sealed class LockServiceTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Lock_Free_NeedsNoReadAfterItsTransaction()
+    {
+        await GrantAsync(1);
+        await LockAsync("door", 1);
+        _host.Member.Reads.Should().Be(0);
+    }
+
+    [Fact]
     public async Task Lock_WithoutALease_IsASessionOfAMinute()
     {
         var locked = await LockAsync("door", 0);
@@ -164,8 +172,13 @@ public sealed class LockServiceTests : IAsyncLifetime
     public async Task Lock_LeaseLostBeforeTheQueueIsRead_IsAnError()
     {
         await GrantAsync(1);
+        await GrantAsync(2);
+        await LockAsync("door", 2);
         _host.Member.AtNextRead = () =>
-            _host.Member.Apply(StateMachine.CommandKind.LeaseRevoke, new LeaseRevokeRequest { ID = 1 });
+        {
+            foreach (var lease in (long[])[1, 2])
+                _host.Member.Apply(StateMachine.CommandKind.LeaseRevoke, new LeaseRevokeRequest { ID = lease });
+        };
         (await _host.RefusalAsync(GrpcPaths.Lock, Request("door", 1)))
             .Should()
             .Be("Unknown: mutex: session is expired");
