@@ -50,8 +50,8 @@ public sealed class RevisionReadsTests : IDisposable
     [Theory]
     [InlineData(1, 1, new int[0])]
     [InlineData(2, 0, new[] { 2 })]
-    [InlineData(UnreadPairs.StepPairsMax, 0, new[] { UnreadPairs.StepPairsMax })]
-    [InlineData(UnreadPairs.StepPairsMax + 1, 0, new[] { UnreadPairs.StepPairsMax, 1 })]
+    [InlineData(2048, 0, new[] { 2048 })]
+    [InlineData(2049, 0, new[] { 2048, 1 })]
     public void BatchOfScatteredPairs_IsReadTogether_AndKeepsTheKeyOrder(int keys, int gets, int[] batches)
     {
         FillBackwards(keys);
@@ -60,6 +60,27 @@ public sealed class RevisionReadsTests : IDisposable
         BatchedValues(view).Should().Equal(Enumerable.Range(0, keys).Select(i => $"value{i}"));
         (_rows.Scans, _rows.Gets).Should().Be((0, gets));
         _rows.Batches.Should().Equal(batches);
+    }
+
+    [Fact]
+    public void BatchOfTinyPairs_ReadsThemBeforeItsTablesOutgrowTheBuffer()
+    {
+        Fill(keys: PairBatch.FullPairsMin + 2, perTxn: 100);
+        _rows.Reset();
+        using var view = _store.OpenView();
+        var batch = new PairBatch(view, new ByteWriter());
+        for (var cursor = view.Seek([0], [0], Revision.Zero); cursor.MoveNext(); )
+            batch.Append(cursor.Version.Address);
+        _rows.Batches.Sum().Should().Be(PairBatch.FullPairsMin);
+    }
+
+    [Fact]
+    public void LongBatchOfTheWriter_IsReadInShortSteps()
+    {
+        Fill(keys: 600, perTxn: 100);
+        _rows.Reset();
+        BatchedValues(_store.Writer).Should().HaveCount(600);
+        _rows.Batches.Should().Equal(256, 256, 88);
     }
 
     [Fact]
@@ -102,6 +123,8 @@ public sealed class RevisionReadsTests : IDisposable
         }
 
         (_rows.Scans, _rows.Gets).Should().Be((1, 9));
+        view.PauseList();
+        _rows.OpenScans.Should().Be(0);
     }
 
     [Fact]

@@ -102,6 +102,9 @@ public abstract class MvccReader
         );
     }
 
+    /// <summary>The most pairs for one call of <see cref="TryCopyMany"/>.</summary>
+    internal abstract int StepPairsMax { get; }
+
     /// <summary>True if <see cref="TryCopyMany"/> may read this pair.</summary>
     internal abstract bool MayReadLater(PairAddress pair);
 

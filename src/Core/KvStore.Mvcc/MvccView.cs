@@ -38,6 +38,9 @@ public sealed class MvccView : MvccReader, IDisposable
     /// <summary>The number of open views of the same state, including this one; for metrics.</summary>
     public int OpenViews => Version.Readers;
 
+    /// <summary>A few milliseconds for cached pairs. Their keys and places fit a small pooled array.</summary>
+    internal override int StepPairsMax => 2048;
+
     private protected override IndexRoot Root => Version.Root;
 
     private IndexVersion Version
@@ -80,6 +83,12 @@ public sealed class MvccView : MvccReader, IDisposable
         Check.That(revision.Main <= Current, "a view reads only revisions up to its own");
         return _reads.TryCopyFromMemory(revision, destination);
     }
+
+    /// <summary>
+    /// Releases the store scan, so the view pins no buffers, memtables or files. Call this before waiting for a slow
+    /// client.
+    /// </summary>
+    public void PauseList() => _reads.Pause();
 
     /// <summary>
     /// From now on, reading a pair that is only on disk fails with <see cref="StorageFailure.NotInMemory"/> instead of

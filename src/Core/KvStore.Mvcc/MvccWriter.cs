@@ -95,6 +95,12 @@ public sealed class MvccWriter : MvccReader
     /// </summary>
     public WorkMeter Meter { get; set; } = new();
 
+    /// <summary>
+    /// The <see cref="Meter"/> sees progress only between steps. From a cloud volume, this many pairs take less than a
+    /// tenth of a second.
+    /// </summary>
+    internal override int StepPairsMax => 256;
+
     private protected override IndexRoot Root => _state.Tree.Root;
 
     /// <summary>

@@ -10,11 +10,23 @@ namespace KvStore.Mvcc;
 /// </summary>
 public struct PairBatch(MvccReader reader, ByteWriter destination)
 {
+    /// <summary>Even a small buffer may have this many empty places, which take about 200 KB.</summary>
+    internal const int FullPairsMin = 4096;
+
+    /// <summary>
+    /// A large buffer may have one empty place for this many of its bytes. To list and sort a place takes about half as
+    /// many, so the memory of a batch follows that of its answer.
+    /// </summary>
+    private const int BufferBytesPerPair = 128;
+
     private UnreadPair? _first;
     private UnreadPairs? _all;
 
     /// <summary>True if no place is empty.</summary>
     public readonly bool IsComplete => _first is null && _all is null;
+
+    /// <summary>True if the next <see cref="Append"/> will first read all pairs so far.</summary>
+    public readonly bool IsFull => _all?.Count >= Math.Max(FullPairsMin, destination.Capacity / BufferBytesPerPair);
 
     /// <summary>Appends the pair of a version that the reader can reach. Each pair may be appended once.</summary>
     public void Append(PairAddress pair)
@@ -25,6 +37,8 @@ public struct PairBatch(MvccReader reader, ByteWriter destination)
             return;
         }
 
+        if (IsFull)
+            Finish();
         var unread = new UnreadPair(pair.Revision, new ValuePlace(destination.WrittenCount, pair.Bytes));
         _ = destination.Take(pair.Bytes);
         if (IsComplete)
@@ -45,8 +59,8 @@ public struct PairBatch(MvccReader reader, ByteWriter destination)
     }
 
     /// <summary>
-    /// Fills as many places as take a few milliseconds, so that a caller can let others work between the steps of a
-    /// large batch. No pair may be appended until the batch is complete.
+    /// Fills a limited number of places, so that a caller can let others work between the steps of a large
+    /// batch. No pair may be appended until the batch is complete.
     /// </summary>
     public void ReadSome()
     {
@@ -61,7 +75,7 @@ public struct PairBatch(MvccReader reader, ByteWriter destination)
 
         MoveFirstToAll();
         _all?.ReadSome(reader, destination.Written(0, destination.WrittenCount));
-        if (_all is { IsEmpty: true })
+        if (_all is { Count: 0 })
             _all = null;
     }
 

@@ -11,19 +11,15 @@ namespace KvStore.Mvcc;
 /// </summary>
 internal sealed class UnreadPairs
 {
-    /// <summary>
-    /// With <see cref="StepBytesMax"/>, this keeps a step within a few milliseconds. The keys and places of a step fit
-    /// a small pooled array.
-    /// </summary>
-    public const int StepPairsMax = 2048;
-
+    /// <summary>A step ends with the pair that reaches this size.</summary>
     public const int StepBytesMax = 1 << 20;
 
     // A ByteWriter takes its large arrays from a pool, and keeps to the heap's limit.
     private readonly ByteWriter _pairs = new(initialCapacity: 1024);
     private int _read;
 
-    public bool IsEmpty => _pairs.WrittenCount == 0;
+    /// <summary>The number of pairs that were added; zero once all are read.</summary>
+    public int Count => _pairs.WrittenCount / Unsafe.SizeOf<UnreadPair>();
 
     public void Add(UnreadPair pair)
     {
@@ -36,17 +32,17 @@ internal sealed class UnreadPairs
         var pairs = MemoryMarshal.Cast<byte, UnreadPair>(_pairs.Written(0, _pairs.WrittenCount));
         if (_read == 0)
             StoreOrder.Sort(pairs);
-        var count = StepLength(pairs[_read..]);
+        var count = StepLength(pairs[_read..], reader.StepPairsMax);
         Read(reader, pairs.Slice(_read, count), destination);
         _read += count;
         if (_read == pairs.Length)
             _pairs.Release();
     }
 
-    private static int StepLength(ReadOnlySpan<UnreadPair> pairs)
+    private static int StepLength(ReadOnlySpan<UnreadPair> pairs, int pairsMax)
     {
         var count = 0;
-        for (var bytes = 0L; count < Math.Min(pairs.Length, StepPairsMax) && bytes < StepBytesMax; count++)
+        for (var bytes = 0L; count < Math.Min(pairs.Length, pairsMax) && bytes < StepBytesMax; count++)
             bytes += pairs[count].Place.Length;
         return count;
     }

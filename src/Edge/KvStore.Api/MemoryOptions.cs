@@ -34,7 +34,7 @@ public sealed record MemoryOptions
 
     /// <summary>
     /// While memory is spare, a range of small, scattered pairs has pieces up to this size. One such piece holds a
-    /// hundred thousand values of 256 bytes. A client waits about a tenth of a second for its first byte.
+    /// hundred thousand values of 256 bytes. From the file cache, it is read in a tenth of a second.
     /// </summary>
     public int ScatteredPieceBytesMax { get; init; } = 32 << 20;
 

@@ -32,7 +32,7 @@ internal sealed class BatchReads(DatabaseHandle database, RocksStoreOptions opti
     /// </summary>
     private const int ThreadsMax = 7;
 
-    /// <summary>After this many searches, a scan is tried again, because the keys may have come closer.</summary>
+    /// <summary>After this many searches, a scan is considered again, because the keys may have come closer.</summary>
     private const int SearchesBetweenScans = 256;
 
     private readonly DenseReads _dense = new(options);

@@ -38,12 +38,14 @@ internal sealed class DenseReads(RocksStoreOptions options) : IDisposable
     /// <summary>True if the keys are many, or if the first of them are revisions that follow each other.</summary>
     public static bool IsWorthTrying(ReadOnlySpan<byte> keys, int count)
     {
-        if (count is < KeysMin or >= BlindKeysMin)
-            return count >= BlindKeysMin;
+        if (count < KeysMin)
+            return false;
+        if (count >= BlindKeysMin)
+            return true;
         var keyLength = keys.Length / count;
         return RevisionKey.TryRead(keys[..keyLength], out var first)
             && RevisionKey.TryRead(keys.Slice((KeysMin - 1) * keyLength, keyLength), out var last)
-            && (last >> 64) - (first >> 64) < 2 * KeysMin;
+            && RevisionKey.MainOf(last) - RevisionKey.MainOf(first) < 2 * KeysMin;
     }
 
     /// <summary>

@@ -1,4 +1,3 @@
-using KvStore.Mvcc;
 using KvStore.Primitives;
 
 namespace KvStore.Node.Tests;

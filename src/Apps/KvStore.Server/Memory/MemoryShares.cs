@@ -130,7 +130,8 @@ internal static class MemoryShares
                 WindowBytesMax = Math.Min(api.Memory.WindowBytesMax, budget.WorkBytes / 24),
                 Entries = entries,
                 // The piece size is a power of two, like the sizes of pooled arrays. About 80 range responses can be
-                // sent at once with a budget of 128 MiB, and at least 250 with 512 MiB or more.
+                // sent at once with a budget of 128 MiB, and at least 250 with 512 MiB or more. Large pieces may take
+                // the room of a quarter of them.
                 PieceBytes = PowerOfTwoAtMost(Math.Clamp(budget.HeapBytes / 4096, 64 << 10, api.Memory.PieceBytes)),
                 BuiltResponseBytesMax = budget.ResponseBytes(),
                 ChunkBytesMax = Part(int.MaxValue, budget.HeapBytes / 1024),

@@ -52,6 +52,15 @@ internal struct RevisionReads(IOrderedStore store) : IDisposable
         return store.TryGetFromMemory(key, destination);
     }
 
+    /// <summary>
+    /// Closes the store scan. The next read reopens it at once if its revision is adjacent to the last one read.
+    /// </summary>
+    public void Pause()
+    {
+        _scan?.Dispose();
+        _scan = null;
+    }
+
     public void Dispose() => EndScan();
 
     /// <summary>
@@ -94,7 +103,6 @@ internal struct RevisionReads(IOrderedStore store) : IDisposable
     private void EndScan()
     {
         _near = 0;
-        _scan?.Dispose();
-        _scan = null;
+        Pause();
     }
 }

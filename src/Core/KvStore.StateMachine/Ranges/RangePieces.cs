@@ -14,9 +14,6 @@ public sealed class RangePieces
     /// <summary>The maximum size of the <c>more</c> and <c>count</c> fields, which follow the pairs.</summary>
     private const int EndBytesMax = 16;
 
-    /// <summary>Until a piece is read, it keeps 24 bytes for each pair, and as many again to sort them.</summary>
-    private const int PiecePairsMax = 128 << 10;
-
     /// <summary>A shorter list, such as a page of Kubernetes, seldom has several pairs in one block.</summary>
     private const int ScatteredPairsMin = 1024;
 
@@ -90,8 +87,9 @@ public sealed class RangePieces
     }
 
     /// <summary>
-    /// Works for a few milliseconds. If the last piece is complete, this begins the next: it appends as many whole
-    /// pairs as fit into <paramref name="bytesMax"/>, and at least one. Otherwise it reads more of the piece's values.
+    /// Does a limited amount of work. If the last piece is complete, this begins the next: it appends whole pairs that
+    /// fit into <paramref name="bytesMax"/>, and at least one. Otherwise it ignores its arguments, and reads more of
+    /// the piece's values, from the reader and into the buffer with which the piece began.
     /// </summary>
     /// <remarks>
     /// Each piece may use another reader that can read <see cref="Revision"/>. If the pairs differ from those measured,
@@ -119,9 +117,10 @@ public sealed class RangePieces
     private bool TryWritePairs(MvccReader reader, ByteWriter body, int endMax)
     {
         var range = Fields(_request);
+        var start = body.WrittenCount;
         var cursor = reader.Seek(_next, range.End, Revision);
         _batch = new PairBatch(reader, body);
-        for (var pairs = 0; _pairsLeft > 0; )
+        while (_pairsLeft > 0)
         {
             if (!cursor.MoveNext())
                 return false;
@@ -129,14 +128,13 @@ public sealed class RangePieces
             if (!RangeEvaluator.Passes(range, version))
                 continue;
             var fits = RangeLength.OfPair(range, cursor.Key, version) <= endMax - body.WrittenCount;
-            if (pairs == PiecePairsMax || (pairs > 0 && !fits))
+            if (_batch.IsFull || (body.WrittenCount > start && !fits))
             {
                 _next = cursor.Key.ToArray();
                 break;
             }
 
             RangeEvaluator.WritePair(ref _batch, range, cursor.Key, version, body);
-            pairs++;
             _pairsLeft--;
         }
 

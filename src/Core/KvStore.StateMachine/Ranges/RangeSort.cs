@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using KvStore.Mvcc;
+using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol;
 
@@ -101,11 +102,11 @@ internal static class RangeSort
         {
             var count = ReadFirst(reader, rest, stored);
             var start = 0;
-            foreach (var (address, keyOrder) in rest[..count])
+            foreach (var pair in rest[..count])
             {
-                if (!TryCollectValue(reader, at, stored.WrittenSpan.Slice(start, address.Bytes), keyOrder, first))
+                if (!TryCollectValue(reader, at, pair, stored.WrittenSpan.Slice(start, pair.Address.Bytes), first))
                     return false;
-                start += address.Bytes;
+                start += pair.Address.Bytes;
             }
 
             rest = rest[count..];
@@ -135,18 +136,18 @@ internal static class RangeSort
     private static bool TryCollectValue(
         MvccReader reader,
         Revision at,
+        UnreadValue pair,
         ReadOnlySpan<byte> stored,
-        int keyOrder,
         FirstPairs first
     )
     {
         var value = KeyValueFields.ValueOf(stored);
-        if (first.IsBeyondLimit(value, keyOrder))
+        if (first.IsBeyondLimit(value, pair.KeyOrder))
             return true;
         var key = StoredRevisions.KeyOf(stored);
-        var exists = reader.TryGet(key, at, out var version);
-        Check.That(exists, "a stored pair has the key under which the index lists it");
-        return first.TryAdd(key, version, value, keyOrder);
+        if (!reader.TryGet(key, at, out var version) || version.Address != pair.Address)
+            throw new StorageException(StorageFailure.Corrupt, $"the pair of revision {pair.Revision} has a wrong key");
+        return first.TryAdd(key, version, value, pair.KeyOrder);
     }
 
     private static long FetchLimit(in RangeFields range)

@@ -64,6 +64,7 @@ internal sealed class RangeView : IDisposable
             if (_view is null)
                 return EtcdErrors.Compacted;
             var error = _pieces.Step(_view, piece, bytesMax);
+            _view.PauseList();
             if (error is not null || _pieces.IsFinished)
                 Close();
             return error;
@@ -100,20 +101,27 @@ internal sealed class RangeView : IDisposable
     {
         if (_view is null)
             return;
-        _renewed = _time.GetTimestamp();
+        var now = _time.GetTimestamp();
         var newest = _node.OpenView();
         if (newest.Compacted <= _pieces.Revision)
         {
             // A piece is read from the view in which it began, because a repair may replace the store.
-            if (_pieces.IsPieceComplete)
-                (_view, newest) = (newest, _view);
-            newest.Dispose();
+            if (!_pieces.IsPieceComplete)
+            {
+                newest.Dispose();
+                return;
+            }
+
+            _view.Dispose();
+            _view = newest;
+            _renewed = now;
             return;
         }
 
         newest.Dispose();
-        _compactedSince ??= _renewed;
-        var delay = _time.GetElapsedTime(_compactedSince.Value, _renewed);
+        _renewed = now;
+        _compactedSince ??= now;
+        var delay = _time.GetElapsedTime(_compactedSince.Value, now);
         if (delay >= _sweepDelayMax || (delay >= _renewalInterval / 2 && IsSweepUrgent))
             Close();
     }

@@ -23,6 +23,8 @@ internal static class RevisionKey
         return isRevision;
     }
 
+    public static ulong MainOf(UInt128 revision) => (ulong)(revision >> 64);
+
     /// <summary>Reads a key of the table. A key of another length is cut, or filled with zeros.</summary>
     public static UInt128 Nearest(byte[] key)
     {
