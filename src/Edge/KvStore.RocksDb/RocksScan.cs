@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using KvStore.Platform;
+using KvStore.Platform.Linux;
 
 namespace KvStore.RocksDb;
 
@@ -9,6 +10,7 @@ internal sealed class RocksScan : IStoreScan
     private readonly Action<StorageException>? _readFailed;
     private byte[]? _from;
     private bool _ended;
+    private bool _hasWidenedHeap;
 
     public RocksScan(IteratorHandle iterator, ReadOnlySpan<byte> fromInclusive, Action<StorageException>? readFailed)
     {
@@ -19,7 +21,21 @@ internal sealed class RocksScan : IStoreScan
 
     public ReadOnlySpan<byte> Key => _iterator.Key;
 
-    public ReadOnlySpan<byte> Value => _iterator.Value;
+    public ReadOnlySpan<byte> Value
+    {
+        get
+        {
+            var value = _iterator.Value;
+            // Large values seldom come alone, and RocksDB allocates buffers for each.
+            if (value.Length >= NativeHeap.MappedBytesMin && !_hasWidenedHeap)
+            {
+                _hasWidenedHeap = true;
+                NativeHeap.Widen();
+            }
+
+            return value;
+        }
+    }
 
     public bool MoveNext()
     {
@@ -45,7 +61,12 @@ internal sealed class RocksScan : IStoreScan
     /// <summary>Makes the next move go to the first key from this one on. A scan that has ended stays there.</summary>
     public void ContinueAt(ReadOnlySpan<byte> key) => _from = key.ToArray();
 
-    public void Dispose() => _iterator.Dispose();
+    public void Dispose()
+    {
+        _iterator.Dispose();
+        if (Interlocked.Exchange(ref _hasWidenedHeap, false))
+            NativeHeap.Narrow();
+    }
 
     private void ThrowIfFailed()
     {

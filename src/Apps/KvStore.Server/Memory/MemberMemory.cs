@@ -69,10 +69,9 @@ internal sealed class MemberMemory
     public static void LimitHeaps(MemoryBudget budget)
     {
         var arenas = (int)Math.Clamp(budget.Bytes / MemoryBudget.BytesMin, 1, 2 * Processors.Count);
-        // A roomy heap also keeps freed memtables for a while, which a limit has no share for. On a machine without a
-        // limit, the free ends of all arenas may take a sixty-fourth of the memory.
-        var isTight = budget.IsLimited || budget.Bytes / 64 < arenas * NativeHeap.RoomyArenaBytes;
-        NativeHeap.KeepSmall(arenas, isTight);
+        // A limit has no share for what a wide heap keeps. Without one, that may be a sixty-fourth of the memory.
+        var mayWiden = !budget.IsLimited && arenas * NativeHeap.WideArenaBytes <= budget.Bytes / 64;
+        NativeHeap.KeepSmall(arenas, mayWiden);
         if (!budget.IsLimited)
             return;
         AppContext.SetData("GCHeapHardLimit", (ulong)budget.HeapBytesMax);
