@@ -43,7 +43,7 @@ public sealed class SlowRenewalTests
             session.Lost.IsCancellationRequested.Should().BeFalse();
 
             time.Advance(_roundTrip);
-            _answers.Writer.TryWrite(new LeaseKeepAliveResponse { TTL = TimeToLiveSeconds });
+            _answers.Writer.TryWrite(new LeaseKeepAliveResponse { ID = 7, TTL = TimeToLiveSeconds });
         }
 
         // Recognizes the timers on which a session waits between lease renewals: a third of the TTL after a success,

@@ -112,7 +112,7 @@ public sealed class TenureTests : IAsyncLifetime
             .Duplex(ScriptedMember.KeepAlive, async (requests, responses, call) =>
             {
                 while (await requests.MoveNext(call.CancellationToken))
-                    await responses.WriteAsync(new LeaseKeepAliveResponse { TTL = TimeToLiveSeconds });
+                    await responses.WriteAsync(new LeaseKeepAliveResponse { ID = _own.Lease, TTL = TimeToLiveSeconds });
             })
             .Duplex(ScriptedMember.Watch, async (requests, responses, call) =>
             {
