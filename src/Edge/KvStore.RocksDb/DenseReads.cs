@@ -13,7 +13,7 @@ internal sealed class DenseReads(RocksStoreOptions options) : IDisposable
     /// <summary>Fewer keys than this do not repay the opening of an iterator.</summary>
     private const int KeysMin = 16;
 
-    /// <summary>An attempt that fails costs about ten searches, so it is made blindly only for this many keys.</summary>
+    /// <summary>A failed attempt costs about ten searches, so it is made blindly only for this many keys.</summary>
     private const int BlindKeysMin = 128;
 
     /// <summary>Costs are in bytes of values. A step takes as long as reading and decompressing this many.</summary>

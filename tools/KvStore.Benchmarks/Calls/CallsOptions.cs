@@ -54,6 +54,6 @@ internal sealed record CallsOptions(Lineup Servers)
             : throw new ArgumentException(Invariant($"--keys times --value-bytes may be at most {ListBytesMax:N0}"));
     }
 
-    /// <summary>How often a turn repeats a call. A store below the default size gets fewer, for a quick trial.</summary>
+    /// <summary>How often a turn repeats a call. A small store gets fewer calls, for a quick trial.</summary>
     public int Repeats(int usual) => (int)Math.Clamp((long)usual * Keys / KeysDefault, 1, usual);
 }

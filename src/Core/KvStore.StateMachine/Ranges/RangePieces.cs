@@ -20,7 +20,7 @@ public sealed class RangePieces
     /// <summary>Larger pairs have a block of the store to themselves.</summary>
     private const int ScatteredPairBytesMax = 6 << 10;
 
-    /// <summary>A list whose pairs follow each other in runs of this length shares blocks even in small pieces.</summary>
+    /// <summary>Pairs that are stored in runs of this length share blocks even in small pieces.</summary>
     private const int OrderedRunPairsMin = 32;
 
     private readonly ReadOnlyMemory<byte> _request;

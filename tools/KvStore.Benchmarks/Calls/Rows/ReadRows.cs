@@ -81,7 +81,7 @@ internal static class ReadRows
         return ListRow(name, Lists, settings, limit);
     }
 
-    /// <summary>A list of the whole prefix with these settings. Without a number of pairs, it must return all.</summary>
+    /// <summary>A list of the whole prefix. Without a number of pairs, it must return all.</summary>
     private static CallRow ListRow(string name, int calls, RangeRequest settings, int? pairs) =>
         CallRow.Repeated(name, calls, clients: 1, async (turn, channel) =>
         {

@@ -7,7 +7,7 @@ using KvStore.Testing;
 
 namespace KvStore.Benchmarks;
 
-/// <summary>The calls of a user whose role has many permissions. Authentication stays enabled after these rows.</summary>
+/// <summary>The calls of a user whose role has many permissions. Authentication stays on afterwards.</summary>
 internal static class UserRows
 {
     private const string User = "app";
