@@ -63,7 +63,7 @@ public abstract class MvccReader
     public long Count(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end, Revision at)
     {
         if (end.IsEmpty)
-            return TryGet(key, at, out _) ? 1 : 0;
+            return IndexSearch.Contains(_slabs, Root, key, MainOf(at)) ? 1 : 0;
         var range = new KeyBounds(key, end);
         return IndexSearch.Count(_slabs, Root, in range, MainOf(at));
     }

@@ -293,6 +293,7 @@ internal sealed class StoreScript
     {
         var expected = Model.Get(key, effective);
         reader.TryGet(key, new Revision(at), out var version).Should().Be(expected is not null);
+        reader.Count(key, end: [], new Revision(at)).Should().Be(expected is null ? 0 : 1);
         if (expected is not null)
             ComparePair(reader, expected, version);
     }

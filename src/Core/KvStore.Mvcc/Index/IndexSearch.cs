@@ -20,6 +20,10 @@ internal static class IndexSearch
         return found;
     }
 
+    /// <summary>True if a key is live at a revision.</summary>
+    public static bool Contains(IndexSlabs slabs, IndexRoot root, ReadOnlySpan<byte> key, long at) =>
+        TryFind(slabs, root, key, out var newest) && IsLiveAt(slabs, newest, at);
+
     /// <summary>Finds the version of a key that is live at a revision, starting from its newest version.</summary>
     public static bool TryResolve(IndexSlabs slabs, uint newest, long at, out uint record)
     {
