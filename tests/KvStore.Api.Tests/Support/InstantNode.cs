@@ -26,10 +26,10 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
     private LogIndex _index;
     private bool _isWatching;
 
-    public InstantNode(IReplies<Reply> replies)
+    public InstantNode(IReplies<Reply> replies, IOrderedStore? store = null)
     {
         _replies = replies;
-        _store = new SimulatedStoreProvider(new Prng(1), new SimulatedStoreOptions()).Open("db");
+        _store = store ?? new SimulatedStoreProvider(new Prng(1), new SimulatedStoreOptions()).Open("db");
         _keys = MvccStore.Open(_store, new MvccOptions(), this);
         _applier = new Applier(_keys, _store, new ApplierOptions(), this);
         _applier.Leases.Promote(default, TimeSpan.Zero);
