@@ -103,12 +103,16 @@ public sealed class SiteTests(ITestOutputHelper output)
     {
         Assert.SkipWhen(withKubernetes && !_hasKubernetes, "a longer test: set KVSTORE_KUBERNETES=1");
         using var room = await FoundWithReplicasAsync();
+        var useVoters = $"export KVCTL_ENDPOINTS={EndpointsOf(Voters)}";
+        // As in etcd, a promotion needs nine tenths of the log. A new cluster's log is so short that the few entries on
+        // their way to the other site can be more than a tenth.
+        await room.ShellAsync(11, $"{useVoters}; for n in $(seq 100); do kvctl put earlier $n; done");
         var client = new SiteClient(room, 21, EndpointsOf(Replicas), "move");
         var kubernetes = withKubernetes ? await StartKubernetesAsync(room) : null;
         await client.UntilWritingAsync();
 
         foreach (var replica in Replicas)
-            await room.BlockAsync(11, "give-vote", $"NEW=m{replica}");
+            await room.BlockAsync(11, "give-vote", $"{useVoters}; NEW=m{replica}");
         await room.BlockAsync(11, "move-leader", "NEW=m21");
         foreach (var voter in Voters)
             await room.ShellAsync(21, $"OLD=m{voter}\n{OperationsGuide.Block("remove-member")}");
