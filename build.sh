@@ -9,10 +9,10 @@ readonly SYMBOLS=${SYMBOLS:-false}
 readonly CTL=".cache/kvctl/kvctl"
 readonly QUICK="$CACHE/programs/bin"
 readonly SERVER="$QUICK/KvStore.Server/release/kvstore"
-readonly SIMULATOR="tests/KvStore.Simulation/bin/$CONFIGURATION/net10.0/KvStore.Simulation"
-readonly TESTS="tools/KvStore.TestRunner/bin/$CONFIGURATION/net10.0/kvstore-tests"
-readonly MUTATOR="tools/KvStore.Mutator/bin/$CONFIGURATION/net10.0/kvstore-mutate"
-readonly BENCHMARKS="tools/KvStore.Benchmarks/bin/$CONFIGURATION/net10.0/kvstore-benchmarks"
+readonly SIMULATOR="tests/KvStore.Simulation/bin/$CONFIGURATION/net11.0/KvStore.Simulation"
+readonly TESTS="tools/KvStore.TestRunner/bin/$CONFIGURATION/net11.0/kvstore-tests"
+readonly MUTATOR="tools/KvStore.Mutator/bin/$CONFIGURATION/net11.0/kvstore-mutate"
+readonly BENCHMARKS="tools/KvStore.Benchmarks/bin/$CONFIGURATION/net11.0/kvstore-benchmarks"
 
 export DOTNET_NOLOGO=1 DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_SKIP_FIRST_TIME_EXPERIENCE=1
 
@@ -64,7 +64,7 @@ case "$1" in
   mutate) shift; mutate "$@" ;;
   test-machines) shift; test_machines "$@" ;;
   test-console) shift; test_console "$@" ;;
-  test-net8) test_net8 ;;
+  test-lts) test_lts ;;
   test-arm64) test_arm64 ;;
   format) shift; format "$@" ;;
   lint) lint ;;

@@ -33,8 +33,8 @@ fuzz() {
   say "fuzzing for $minutes min each: $(cut -d' ' -f1 <<<"$chosen" | xargs)"
   while read -r name project class; do
     rm -rf "$CACHE/fuzz/$name"
-    printf '%s\0' "$PWD/tests/$project/bin/$CONFIGURATION/net10.0/$project.dll" "$class" "$CACHE/fuzz/$name" "$minutes"
-  done <<<"$chosen" | { xargs -0 -n 4 -P "$(nproc)" "tools/KvStore.Fuzzer/bin/$CONFIGURATION/net10.0/kvstore-fuzz" || true; } | tee "$CACHE/fuzz.log"
+    printf '%s\0' "$PWD/tests/$project/bin/$CONFIGURATION/net11.0/$project.dll" "$class" "$CACHE/fuzz/$name" "$minutes"
+  done <<<"$chosen" | { xargs -0 -n 4 -P "$(nproc)" "tools/KvStore.Fuzzer/bin/$CONFIGURATION/net11.0/kvstore-fuzz" || true; } | tee "$CACHE/fuzz.log"
   # A target that has printed nothing has failed, too.
   failed=$(($(wc -l <<<"$chosen") - $(grep -c ', findings: 0$' "$CACHE/fuzz.log" || true)))
   echo "$(($(wc -l <<<"$chosen") - failed)) passed, $failed failed, 0 skipped"

@@ -20,7 +20,7 @@ compile_ahead() {
 # which starts in three times the time. Symbols for a debugger take a quarter more: `SYMBOLS=true ./build.sh publish` makes them, too, as FOLDER.dbg.
 # $1 = project, $2 = its name, $3 = folder
 ahead_of_time() {
-  local built="src/Apps/$1/bin/$CONFIGURATION/net10.0" sum way log
+  local built="src/Apps/$1/bin/$CONFIGURATION/net11.0" sum way log
   need_linker
   sum=$({
     echo "$(has_symbols "$1")${KVSTORE_CURRENT_RUNTIME:-}"

@@ -16,7 +16,7 @@ test_machines() {
   # shellcheck disable=SC2013 # names of projects have no spaces
   for project in $(cut -d/ -f3 <<<"$classes" | sort -u); do
     build "tests/machines/$project"
-    "tests/machines/$project/bin/$CONFIGURATION/net10.0/$project" ${1:+-class "*$1*"} </dev/null || failed=1
+    "tests/machines/$project/bin/$CONFIGURATION/net11.0/$project" ${1:+-class "*$1*"} </dev/null || failed=1
   done
   return $failed
 }
@@ -55,7 +55,7 @@ test_console() {
   need_program npm "to run the browser tests"
   need_program chromium "to run the browser tests"
   need_program openssl "for the certificates"
-  npm --prefix tests/console ci --engine-strict --no-audit --no-fund || die "the test packages could not be installed; they need Node.js 20.19, or 22.12 or later"
+  npm --prefix tests/console ci --engine-strict --no-audit --no-fund || die "the test packages could not be installed; they need Node.js 26"
   npm --prefix tests/console run --silent check
   build_for_tests src/Apps/Programs.slnf
   say "screenshots go to .cache/console-screenshots"
@@ -67,13 +67,16 @@ test_console() {
   return $status
 }
 
-test_net8() {
-  local projects
+test_lts() {
+  local projects release releases=(8.0 10.0)
   need_program openssl "for the certificates"
-  mapfile -t projects < <(grep -l Net8.props src/*/*/*.csproj)
+  mapfile -t projects < <(grep -l Lts.props src/*/*/*.csproj)
   build_for_tests src/Apps/KvStore.Server
-  pack_projects "$CACHE/net8-packages" "${projects[@]}"
-  tests/net8/run.sh "$CACHE/net8-packages" "$(version)" "src/Apps/KvStore.Server/bin/$CONFIGURATION/net10.0/kvstore"
+  pack_projects "$CACHE/lts-packages" "${projects[@]}"
+  for release in "${releases[@]}"; do
+    tests/lts/run.sh "$CACHE/lts-packages" "$(version)" "src/Apps/KvStore.Server/bin/$CONFIGURATION/net11.0/kvstore" "$release"
+  done
+  echo "${#releases[@]} passed, 0 failed, 0 skipped"
 }
 
 test_arm64() {
@@ -95,7 +98,7 @@ mutate() {
 # The second build puts the new table into the decoder.
 kubernetes_table() {
   local project=tests/KvStore.Decoding.Tests
-  local tests="$project/bin/$CONFIGURATION/net10.0/KvStore.Decoding.Tests"
+  local tests="$project/bin/$CONFIGURATION/net11.0/KvStore.Decoding.Tests"
   fetch_kubernetes_sources
   export KVSTORE_KUBERNETES_SOURCES="$CACHE/kubernetes-sources"
   build "$project"

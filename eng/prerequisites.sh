@@ -16,11 +16,11 @@ need_debian() {
 # because `dotnet` may be a script of a version manager.
 need_dotnet() {
   command -v dotnet >/dev/null 2>&1 ||
-    die "the .NET 10 SDK is not installed. Install it (package dotnet-sdk-10.0, or the installer of your platform) and put 'dotnet' on PATH."
-  DOTNET_ROOT=$(dotnet --list-sdks | sed -n 's|^10\.[^ ]* \[\(.*\)[/\\]sdk\].*|\1|p' | tail -n 1)
+    die "the .NET 11 SDK is not installed. Install it (package dotnet-sdk-11.0, or the installer of your platform) and put 'dotnet' on PATH."
+  DOTNET_ROOT=$(dotnet --list-sdks | sed -n 's|^11\.[^ ]* \[\(.*\)[/\\]sdk\].*|\1|p' | tail -n 1)
   export DOTNET_ROOT
   [ -n "$DOTNET_ROOT" ] ||
-    die "the .NET 10 SDK is needed; this machine has: $(dotnet --list-sdks | cut -d' ' -f1 | tr '\n' ' ')"
+    die "the .NET 11 SDK is needed; this machine has: $(dotnet --list-sdks | cut -d' ' -f1 | tr '\n' ' ')"
 }
 
 as_root() {
@@ -257,7 +257,9 @@ need_earlier_release() {
   rm -rf "$source" "$CACHE/earlier"
   git clone -q --no-checkout . "$source" && git -C "$source" checkout -q "$commit" ||
     die "this clone lacks the commit $commit; set KVSTORE_EARLIER_DIR to the folder of an earlier kvstore"
-  sdk build "$source/src/Apps/KvStore.Server" -p:RunAnalyzers=false >"$log" 2>&1 ||
+  # That release asks for .NET 10. Here it is built and run with this checkout's .NET.
+  rm "$source/global.json"
+  sdk build "$source/src/Apps/KvStore.Server" -p:RunAnalyzers=false -p:RollForward=Major >"$log" 2>&1 ||
     die "the earlier release could not be built; .cache/earlier.log says why"
   mv -T "$source/src/Apps/KvStore.Server/bin/$CONFIGURATION/net10.0" "$CACHE/earlier"
   touch "$CACHE/earlier/$commit"

@@ -8,7 +8,7 @@ publish() {
   ahead_of_time KvStore.Server kvstore "$CACHE/publish" || die "publishing failed"
   fast_ctl
   cp -r "$CACHE/kvctl/." "$CACHE/publish"
-  [ ! -e "$CACHE/publish/kvstore.dll" ] || say "without a linker and the native compiler's package: these programs need .NET's runtime (aspnetcore-runtime-10.0)"
+  [ ! -e "$CACHE/publish/kvstore.dll" ] || say "without a linker and the native compiler's package: these programs need .NET's runtime (aspnetcore-runtime-11.0)"
   say "the programs are in $CACHE/publish"
 }
 
@@ -76,7 +76,7 @@ package_arm64() {
     compile_ahead "$project" Native "$work/programs" -p:HandOutFor=linux-arm64 >&2 || die "$project could not be compiled for arm64"
   done
   mkdir -p "$work/artifacts" artifacts
-  add_symbols "src/Apps/KvStore.Server/bin/$CONFIGURATION/net10.0/linux-arm64/native/kvstore.dbg" arm64 "$work/artifacts"
+  add_symbols "src/Apps/KvStore.Server/bin/$CONFIGURATION/net11.0/linux-arm64/native/kvstore.dbg" arm64 "$work/artifacts"
   ARM64_SYSTEM="$work/system" make_files "$work/programs" "$work/artifacts" artifacts/arm64 archive bill deb image
 }
 

@@ -30,7 +30,7 @@ build_test_projects() {
 projects_named() { find tests -maxdepth 1 -iname "*$1*.Tests" -printf '%f\n' | sort; }
 
 # $1 = a test project that is built
-has_e2e_tests() { [[ "$("tests/$1/bin/$CONFIGURATION/net10.0/$1" -noLogo -list traits)" = *e2e* ]]; }
+has_e2e_tests() { [[ "$("tests/$1/bin/$CONFIGURATION/net11.0/$1" -noLogo -list traits)" = *e2e* ]]; }
 
 # $1 = a part of the names of test projects, or empty for all; the rest = options for the test runner
 run_first_tier() {

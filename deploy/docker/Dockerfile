@@ -7,9 +7,13 @@ ARG BASE=ubuntu:24.04
 
 FROM ${BASE} AS build
 RUN apt-get update \
- && apt-get install -y --no-install-recommends dotnet-sdk-10.0 dotnet-sdk-aot-10.0 gcc jq libc6-dev libssl-dev libbrotli-dev zlib1g-dev \
+ && apt-get install -y --no-install-recommends ca-certificates curl gcc jq libc6-dev \
  && rm -rf /var/lib/apt/lists/*
-ENV DOTNET_NOLOGO=1 DOTNET_CLI_TELEMETRY_OPTOUT=1
+# Ubuntu's own archive has only the releases of .NET with long-term support.
+RUN curl -fsSL -o /tmp/dotnet-install.sh https://dot.net/v1/dotnet-install.sh \
+ && bash /tmp/dotnet-install.sh --channel 11.0 --install-dir /usr/share/dotnet \
+ && ln -s /usr/share/dotnet/dotnet /usr/local/bin/dotnet
+ENV DOTNET_NOLOGO=1 DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_SYSTEM_GLOBALIZATION_INVARIANT=1
 WORKDIR /source
 COPY . .
 ARG KVSTORE_VERSION

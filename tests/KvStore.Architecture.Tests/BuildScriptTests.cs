@@ -22,10 +22,10 @@ public sealed class BuildScriptTests : IDisposable
         Write("tests/KvStore.Faults.Tests/Tier.cs", "");
         Write("tests/machines/SomeTests.cs", "");
         Write("tests/console/logic.test.js", "");
-        WriteScript("bin/dotnet", $"echo '10.0.100 [{Sdk}/sdk]'");
+        WriteScript("bin/dotnet", $"echo '11.0.100 [{Sdk}/sdk]'");
         WriteScript("home folder/dotnet", "printf '%s|' \"$@\"");
         WriteScript(".cache/programs/bin/KvStore.Server/release/kvstore", "echo \"$DOTNET_ROOT\"");
-        WriteScript("tools/KvStore.TestRunner/bin/Release/net10.0/kvstore-tests", "echo \"$DOTNET_ROOT: $*\"");
+        WriteScript("tools/KvStore.TestRunner/bin/Release/net11.0/kvstore-tests", "echo \"$DOTNET_ROOT: $*\"");
         foreach (var installer in new[] { "sudo", "apt-get", "micromamba" })
             WriteScript($"bin/{installer}", $"touch '{_folder.Combine("installer-was-called")}'; exit 1");
     }

@@ -132,7 +132,7 @@ public sealed partial class HostileValueTests
 
     [Theory]
     [InlineData("json", 100)]
-    [InlineData("cbor", 64)]
+    [InlineData("cbor", 100)]
     [InlineData("unknown protobuf", 100)]
     [InlineData("known protobuf", 100)]
     public void Nesting_IsDecodedUpToTheLimit(string format, int limit)

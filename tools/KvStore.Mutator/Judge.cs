@@ -27,7 +27,7 @@ internal sealed class Judge
         _sound = new(() => RunAsync(sound, TimeSpan.FromHours(1), TimeSpan.FromHours(1)));
     }
 
-    public static string FolderOf(string project) => $"tests/{project}/bin/Release/net10.0";
+    public static string FolderOf(string project) => $"tests/{project}/bin/Release/net11.0";
 
     /// <summary>
     /// What has killed the mutant, or null. A mutant that runs twice as long as sound code is taken to hang.

@@ -31,6 +31,6 @@ internal sealed record TestProject(string Name, string Program)
             where names.Count == 0 || names.Contains(name)
             let place = Array.FindIndex(Longest, word => name == $"KvStore.{word}.Tests")
             orderby place < 0 ? int.MaxValue : place, name
-            select new TestProject(name, Path.Combine(path, "bin", "Release", "net10.0", name)),
+            select new TestProject(name, Path.Combine(path, "bin", "Release", "net11.0", name)),
         ];
 }

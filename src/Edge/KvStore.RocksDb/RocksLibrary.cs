@@ -80,6 +80,7 @@ public static class RocksLibrary
         if (IsTruncated(bundled))
             throw Failure([$"{bundled}: the file is incomplete"]);
 
+        CppRuntime.ShareIfLoaded();
         var reasons = new List<string>();
         foreach (var candidate in Candidates(OperatingSystem.IsMacOS()).Prepend(bundled))
         {

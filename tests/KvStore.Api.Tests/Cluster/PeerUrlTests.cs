@@ -1,5 +1,4 @@
 using System.Net;
-using System.Net.Http.Json;
 using KvStore.Grpc;
 using KvStore.Primitives;
 using KvStore.Protocol.Etcd;

@@ -378,10 +378,7 @@ internal static class LimitsPage
     private static (string, string)[] Decoding() =>
         [
             ("Size of a value that is decoded", Bytes(Constant("Decoding.DecodingLimits.ValueBytesMax"))),
-            (
-                "Levels of nesting",
-                $"{Count(Constant("Decoding.DecodingLimits.DepthMax"))}; in CBOR {Count(Constant("Decoding.CborTree.DepthMax"))}"
-            ),
+            ("Levels of nesting", Count(Constant("Decoding.DecodingLimits.DepthMax"))),
             ("Fields and list items", Count(Constant("Decoding.DecodingLimits.PartsMax"))),
             ("Indentation that the text could need", Bytes(Constant("Decoding.DecodingLimits.IndentationMax"))),
             (

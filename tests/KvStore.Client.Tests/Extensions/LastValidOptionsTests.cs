@@ -24,7 +24,7 @@ public sealed class LastValidOptionsTests
             .Validate(static shop => shop.Items >= 0, "negative")
             .KeepLastValid()
             .Services.BuildServiceProvider();
-        services.GetRequiredService<IStartupValidator>().Validate();
+        await services.GetRequiredService<IAsyncStartupValidator>().ValidateAsync();
         var kv = services.GetRequiredService<IKvClient>().Kv;
         var monitor = services.GetRequiredService<IOptionsMonitor<Shop>>();
         var changes = Channel.CreateUnbounded<Shop>();
@@ -57,7 +57,7 @@ public sealed class LastValidOptionsTests
     }
 
     [Fact]
-    public void InvalidSetting_AtTheStartOrForOtherOptions_StillThrows()
+    public async Task InvalidSetting_AtTheStartOrForOtherOptions_StillThrows()
     {
         var configuration = new ConfigurationManager { ["Items"] = "many" };
         var collection = new ServiceCollection();
@@ -65,7 +65,8 @@ public sealed class LastValidOptionsTests
         collection.AddOptions<Shop>("other").Bind(configuration);
         using var services = collection.BuildServiceProvider();
         var factory = services.GetRequiredService<IOptionsFactory<Shop>>();
-        Invoking(services.GetRequiredService<IStartupValidator>().Validate).Should().Throw<InvalidOperationException>();
+        var start = services.GetRequiredService<IAsyncStartupValidator>();
+        await Awaiting(() => start.ValidateAsync()).Should().ThrowAsync<InvalidOperationException>();
 
         configuration["Items"] = "1";
         (factory.Create("kept").Items, factory.Create("other").Items).Should().Be((1, 1));

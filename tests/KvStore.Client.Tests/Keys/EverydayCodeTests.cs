@@ -1,7 +1,6 @@
 using System.Reflection;
 using System.Runtime.InteropServices;
 using System.Text.Json;
-using System.Text.Json.Serialization.Metadata;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Primitives;
@@ -17,7 +16,7 @@ public sealed class EverydayCodeTests
     {
         await using var server = await KvStoreTestServer.StartAsync();
         using var client = new KvClient(server.Endpoint);
-        var number = (JsonTypeInfo<int>)JsonSerializerOptions.Default.GetTypeInfo(typeof(int));
+        var number = JsonSerializerOptions.Default.GetTypeInfo<int>();
         var canceled = new CancellationToken(canceled: true);
         Func<Task>[] calls =
         [

@@ -104,9 +104,9 @@ public sealed class VariablesTests
     {
         using var errors = new StringWriter();
         Read(name, written, errors).GetValue<bool>(flag).Should().BeFalse();
-        JsonDocument
+        JsonElement
             .Parse(errors.ToString())
-            .RootElement.GetProperty("msg")
+            .GetProperty("msg")
             .GetString()
             .Should()
             .Be($"invalid value of {name}; using false");
@@ -157,7 +157,7 @@ public sealed class VariablesTests
 
     private static string? Warned(string line)
     {
-        var warning = JsonDocument.Parse(line).RootElement;
+        var warning = JsonElement.Parse(line);
         (warning.GetProperty("level").GetString(), warning.GetProperty("msg").GetString())
             .Should()
             .Be(("warn", "unrecognized environment variable"));

@@ -97,5 +97,8 @@ public sealed class MirrorReportTests(OneMember member)
             _texts.Writer.TryWrite(value ?? "");
             return Task.CompletedTask;
         }
+
+        public override Task WriteAsync(ReadOnlyMemory<char> buffer, CancellationToken cancellationToken = default) =>
+            WriteAsync(buffer.ToString());
     }
 }

@@ -176,12 +176,12 @@ public sealed class BenchCommandTests(OneMember member) : IClassFixture<OneMembe
     {
         var result = await Kvctl.At(member.Endpoint).RunAsync(["bench", .. arguments, "-w", "json"]);
         (result.ExitCode, result.Errors).Should().Be((0, ""));
-        return JsonDocument.Parse(result.Output).RootElement;
+        return JsonElement.Parse(result.Output);
     }
 
     private async Task<long> RevisionAsync()
     {
         var result = await Kvctl.At(member.Endpoint).RunAsync("get", "none", "-w", "json");
-        return JsonDocument.Parse(result.Output).RootElement.GetProperty("header").GetProperty("revision").GetInt64();
+        return JsonElement.Parse(result.Output).GetProperty("header").GetProperty("revision").GetInt64();
     }
 }

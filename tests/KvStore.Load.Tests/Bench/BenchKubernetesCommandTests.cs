@@ -33,7 +33,7 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
             limit: Timeouts.Longest
         );
 
-        var result = JsonDocument.Parse(run.Output).RootElement;
+        var result = JsonElement.Parse(run.Output);
         long Count(string row) => result.GetProperty(row).GetProperty("count").GetInt64();
         (run.ExitCode, run.Errors).Should().Be((result.GetProperty("passed").GetBoolean() ? 0 : 1, ""));
         result
@@ -201,7 +201,7 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
     }
 
     private static long RevisionOf(ProcessResult answer) =>
-        JsonDocument.Parse(answer.Output).RootElement.GetProperty("header").GetProperty("revision").GetInt64();
+        JsonElement.Parse(answer.Output).GetProperty("header").GetProperty("revision").GetInt64();
 
     private async Task ShouldBeEmptyAsync()
     {

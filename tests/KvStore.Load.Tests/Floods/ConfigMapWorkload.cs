@@ -1,4 +1,3 @@
-using System.Net.Http.Json;
 using KvStore.Benchmarks;
 using KvStore.Grpc;
 using KvStore.Primitives;

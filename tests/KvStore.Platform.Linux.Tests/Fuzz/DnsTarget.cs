@@ -18,7 +18,7 @@ public sealed class DnsTarget : FuzzTarget
 
     protected override bool Read(byte[] input)
     {
-        IReadOnlyList<SrvRecord>? records;
+        IReadOnlyList<ServiceRecord>? records;
         try
         {
             records = DnsMessage.Read(

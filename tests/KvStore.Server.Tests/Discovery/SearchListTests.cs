@@ -47,7 +47,7 @@ public sealed class SearchListTests
         var lookup = DnsServiceLookup.Of(_kubernetes, "host", names.Endpoint.Port);
         (await lookup.FindAsync("_etcd-server._tcp.etcd", CancellationToken.None).WaitAsync(TimeSpan.FromSeconds(20)))
             .Should()
-            .Equal(new SrvRecord("127.0.0.1", 2380, Priority: 1, Weight: 1));
+            .Equal(new ServiceRecord("127.0.0.1", 2380, Priority: 1, Weight: 1));
         names.Asked.Should().Be(2);
     }
 

@@ -24,8 +24,8 @@ public sealed class SrvDiscoveryTests : IDisposable
         (await Lookup.FindAsync("_etcd-server._tcp.example.com", CancellationToken.None).WaitAsync(Timeouts.Shortest))
             .Should()
             .Equal(
-                new SrvRecord("a.example.com", 2380, Priority: 1, Weight: 1),
-                new SrvRecord("b.example.com", 7, Priority: 1, Weight: 1)
+                new ServiceRecord("a.example.com", 2380, Priority: 1, Weight: 1),
+                new ServiceRecord("b.example.com", 7, Priority: 1, Weight: 1)
             );
     }
 
@@ -36,7 +36,7 @@ public sealed class SrvDiscoveryTests : IDisposable
         _names.Add("_etcd-server._tcp.example.com", ("a.example.com", 2380));
         (await Lookup.FindAsync("_etcd-server._tcp.example.com", CancellationToken.None).WaitAsync(Timeouts.Shortest))
             .Should()
-            .Equal(new SrvRecord("a.example.com", 2380, Priority: 1, Weight: 1));
+            .Equal(new ServiceRecord("a.example.com", 2380, Priority: 1, Weight: 1));
     }
 
     [Fact]
@@ -110,7 +110,7 @@ public sealed class SrvDiscoveryTests : IDisposable
         var lookup = new DnsServiceLookup([refusing.Endpoint, _names.Endpoint]);
         (await lookup.FindAsync("_etcd-server._tcp.example.com", CancellationToken.None).WaitAsync(Timeouts.Shortest))
             .Should()
-            .Equal(new SrvRecord("a.example.com", 1, Priority: 1, Weight: 1));
+            .Equal(new ServiceRecord("a.example.com", 1, Priority: 1, Weight: 1));
         (refusing.Asked, _names.Asked).Should().Be((1, 1));
     }
 

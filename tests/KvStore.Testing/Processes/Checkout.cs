@@ -74,7 +74,7 @@ public static class Checkout
         var configuration = AppContext.BaseDirectory.Contains("/Debug/", StringComparison.Ordinal)
             ? "Debug"
             : "Release";
-        var built = Path.Combine(Root, project, "bin", configuration, "net10.0");
+        var built = Path.Combine(Root, project, "bin", configuration, "net11.0");
         var made = new FileInfo(Path.Combine(Root, publishedFolder + ".made"));
         var isOfThisBuild =
             configuration == "Release"

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 
 export const ROOT = join(import.meta.dirname, '../../..');
-const built = (project, name) => join(ROOT, 'src/Apps', project, 'bin/Release/net10.0', name);
+const built = (project, name) => join(ROOT, 'src/Apps', project, 'bin/Release/net11.0', name);
 const CTL = process.env.KVSTORE_CTL ?? built('KvStore.Ctl', 'kvctl');
 const ETCD = process.env.KVSTORE_ETCD_DIR ?? join(ROOT, '.cache/etcd/usr/bin');
 const SERVERS = { kvstore: process.env.KVSTORE_SERVER ?? built('KvStore.Server', 'kvstore'), etcd: join(ETCD, 'etcd') };

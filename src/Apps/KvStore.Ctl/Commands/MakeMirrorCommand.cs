@@ -168,7 +168,7 @@ internal static class MakeMirrorCommand
         {
             while (await timer.WaitForNextTickAsync(ended))
             {
-                await call.Output.WriteAsync(mirror.Total.ToString(CultureInfo.InvariantCulture) + "\n");
+                await call.Output.WriteAsync(mirror.Total.ToString(CultureInfo.InvariantCulture) + "\n", ended);
                 await call.Output.FlushAsync(ended);
             }
         }

@@ -70,8 +70,11 @@ internal sealed class ProgressLine(TextWriter errors, bool hasTerminal, TimeProv
         return () => $"{activity}: {(long)TimeProvider.System.GetElapsedTime(started).TotalSeconds} s";
     }
 
-    private async Task<bool> EndsWithinAsync(Task work, TimeSpan limit) =>
-        await Task.WhenAny(work, Task.Delay(limit, time)) == work;
+    private async Task<bool> EndsWithinAsync(Task work, TimeSpan limit)
+    {
+        await work.WaitAsync(limit, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return work.IsCompleted;
+    }
 
     private async Task WriteAsync(string line)
     {

@@ -9,15 +9,19 @@ namespace KvStore.Decoding;
 /// </summary>
 internal static class CborTree
 {
-    /// <summary>CborReader refuses deeper nesting, unless a process-wide switch is set.</summary>
-    private const int DepthMax = 64;
+    /// <summary>The reader allows more than <see cref="DecodingLimits"/>, whose refusal names the cause.</summary>
+    private static readonly CborReaderOptions _options = new()
+    {
+        ConformanceMode = CborConformanceMode.Lax,
+        MaxDepth = DecodingLimits.DepthMax + 1,
+    };
 
     /// <summary>The tag 55799, "self-described CBOR".</summary>
     public static ReadOnlySpan<byte> Magic => [0xD9, 0xD9, 0xF7];
 
     public static Tree Read(ReadOnlyMemory<byte> cbor, DecodingLimits limits, int depth)
     {
-        var reader = new CborReader(cbor[Magic.Length..], CborConformanceMode.Lax);
+        var reader = new CborReader(cbor[Magic.Length..], _options);
         try
         {
             var tree = Value(reader, limits, depth);
@@ -32,8 +36,6 @@ internal static class CborTree
     private static Tree Value(CborReader reader, DecodingLimits limits, int depth)
     {
         limits.Count(depth);
-        if (reader.CurrentDepth >= DepthMax)
-            throw new UndecodableException($"nested deeper than {DepthMax} levels");
         switch (reader.PeekState())
         {
             case CborReaderState.StartMap:

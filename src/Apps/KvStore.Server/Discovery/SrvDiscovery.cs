@@ -115,7 +115,7 @@ internal sealed class SrvDiscovery(DnsServiceLookup lookup, ILogger logger, Time
         Dictionary<string, List<string>> cluster,
         HashSet<string> own,
         string scheme,
-        SrvRecord record,
+        ServiceRecord record,
         string name,
         CancellationToken stop
     )

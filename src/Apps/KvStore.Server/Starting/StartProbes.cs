@@ -83,7 +83,8 @@ internal sealed class StartProbes(
         WebApplication? httpClients = null;
         try
         {
-            if (await Task.WhenAny(conversion, Task.Delay(_longConversion)) != conversion)
+            await conversion.WaitAsync(_longConversion).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (!conversion.IsCompleted)
             {
                 clients = await ListenAsync(options.ListenClient, ClientListeners.ClientUrls, speaksHttp2: false);
                 if (options.ListenClientHttp is [_, ..] urls)

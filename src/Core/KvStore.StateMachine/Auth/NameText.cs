@@ -19,7 +19,7 @@ public static class NameText
         {
             if (Rune.DecodeFromUtf8(name, out var rune, out length) == OperationStatus.Done)
             {
-                text.Append(rune.ToString());
+                text.Append(rune);
                 continue;
             }
 

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
+using System.Text;
 
 namespace KvStore.Grpc;
 
@@ -63,6 +64,9 @@ internal static class HostName
     {
         if (host.All(char.IsAscii))
             return host;
+        // This character stands for text that could not be decoded, which IdnMapping would encode like a letter.
+        if (host.EnumerateRunes().Contains(Rune.ReplacementChar))
+            return null;
         try
         {
             return new IdnMapping().GetAscii(host);

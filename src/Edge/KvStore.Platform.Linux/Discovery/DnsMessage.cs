@@ -64,7 +64,7 @@ public static class DnsMessage
     /// The server refused or failed. It may answer later, or another server may.
     /// </exception>
     /// <exception cref="InvalidDataException">The message is invalid.</exception>
-    public static IReadOnlyList<SrvRecord>? Read(ReadOnlySpan<byte> message, ushort id, out bool isTruncated)
+    public static IReadOnlyList<ServiceRecord>? Read(ReadOnlySpan<byte> message, ushort id, out bool isTruncated)
     {
         isTruncated = false;
         if (message.Length < HeaderBytes || BinaryPrimitives.ReadUInt16BigEndian(message) != id)
@@ -87,14 +87,14 @@ public static class DnsMessage
         }
     }
 
-    private static List<SrvRecord> ReadRecords(ReadOnlySpan<byte> message)
+    private static List<ServiceRecord> ReadRecords(ReadOnlySpan<byte> message)
     {
         var questions = BinaryPrimitives.ReadUInt16BigEndian(message[4..]);
         var answers = BinaryPrimitives.ReadUInt16BigEndian(message[6..]);
         var at = HeaderBytes;
         for (var i = 0; i < questions; i++)
             at = ReadName(message, at, out _) + 4;
-        var records = new List<SrvRecord>();
+        var records = new List<ServiceRecord>();
         for (var i = 0; i < answers; i++)
         {
             at = ReadName(message, at, out _);
@@ -106,7 +106,7 @@ public static class DnsMessage
                 var port = BinaryPrimitives.ReadUInt16BigEndian(message[(data + 4)..]);
                 ReadName(message, data + 6, out var target);
                 records.Add(
-                    new SrvRecord(
+                    new ServiceRecord(
                         target,
                         port,
                         BinaryPrimitives.ReadUInt16BigEndian(message[data..]),
@@ -117,7 +117,7 @@ public static class DnsMessage
             else if (type == TypePointer)
             {
                 ReadName(message, data, out var name);
-                records.Add(new SrvRecord(name, Port: 0));
+                records.Add(new ServiceRecord(name, Port: 0));
             }
 
             at = data + length;

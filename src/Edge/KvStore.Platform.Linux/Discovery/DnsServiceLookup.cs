@@ -47,7 +47,7 @@ public sealed class DnsServiceLookup(IReadOnlyList<IPEndPoint> servers, SearchLi
     /// </summary>
     /// <exception cref="IOException">No server answered, or each one refused.</exception>
     /// <exception cref="InvalidDataException">The name or an answer is invalid.</exception>
-    public async Task<IReadOnlyList<SrvRecord>> FindAsync(string name, CancellationToken stop)
+    public async Task<IReadOnlyList<ServiceRecord>> FindAsync(string name, CancellationToken stop)
     {
         IOException? refusal = null;
         foreach (var complete in search?.Complete(name) ?? [name])
@@ -68,7 +68,7 @@ public sealed class DnsServiceLookup(IReadOnlyList<IPEndPoint> servers, SearchLi
         return refusal is null ? [] : throw refusal;
     }
 
-    private async Task<IReadOnlyList<SrvRecord>> FindExactlyAsync(string name, CancellationToken stop)
+    private async Task<IReadOnlyList<ServiceRecord>> FindExactlyAsync(string name, CancellationToken stop)
     {
         Exception? last = null;
         for (var round = 0; round < Rounds; round++)
@@ -95,7 +95,7 @@ public sealed class DnsServiceLookup(IReadOnlyList<IPEndPoint> servers, SearchLi
         throw new IOException($"no name server answers for {name}{reason}", last);
     }
 
-    private static async Task<IReadOnlyList<SrvRecord>> AskAsync(
+    private static async Task<IReadOnlyList<ServiceRecord>> AskAsync(
         IPEndPoint server,
         string name,
         CancellationToken cancellationToken
@@ -118,7 +118,7 @@ public sealed class DnsServiceLookup(IReadOnlyList<IPEndPoint> servers, SearchLi
         }
     }
 
-    private static async Task<IReadOnlyList<SrvRecord>> AskOverTcpAsync(
+    private static async Task<IReadOnlyList<ServiceRecord>> AskOverTcpAsync(
         IPEndPoint server,
         byte[] question,
         ushort id,
@@ -145,4 +145,4 @@ public sealed class DnsServiceLookup(IReadOnlyList<IPEndPoint> servers, SearchLi
 /// A DNS answer for a service (RFC 2782). Cluster members ignore priority and weight. For a reverse lookup, the port is
 /// 0.
 /// </summary>
-public readonly record struct SrvRecord(string Target, int Port, int Priority = 0, int Weight = 0);
+public readonly record struct ServiceRecord(string Target, int Port, int Priority = 0, int Weight = 0);

@@ -108,7 +108,7 @@ internal static class EtcdVerdicts
             .. etcd
                 .Errors.Split('\n')
                 .Where(line => line.Contains(Rejection, StringComparison.Ordinal))
-                .Select(line => JsonDocument.Parse(line).RootElement.GetProperty("error").GetString()!),
+                .Select(line => JsonElement.Parse(line).GetProperty("error").GetString()!),
         ];
 
     private static string Pem(byte[] der) => PemEncoding.WriteString("CERTIFICATE", der) + "\n";

@@ -30,7 +30,7 @@ public sealed class AspireTests
             "ASPIRE_ENABLE_CONTAINER_TUNNEL=false",
             "DOTNET_CLI_TELEMETRY_OPTOUT=1",
             "dotnet",
-            folder.Combine("AppHost/bin/Debug/net10.0/AppHost.dll"),
+            folder.Combine("AppHost/bin/Debug/net11.0/AppHost.dll"),
             $"--volume={volume}",
         ];
         try

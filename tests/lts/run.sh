@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# run.sh PACKAGES VERSION SERVER: builds Program.cs for .NET 8 in a new folder with the packages, and runs it against a member with mutual TLS.
-# The program is self-contained, so its runtime comes from NuGet. `./build.sh test-net8` calls this.
+# run.sh PACKAGES VERSION SERVER DOTNET: builds Program.cs for that version of .NET in a new folder with the packages, and runs it against a member with mutual TLS.
+# The program is self-contained, so its runtime comes from NuGet. `./build.sh test-lts` calls this.
 set -euo pipefail
-packages=$(readlink -f "$1") version=$2 server=$3 here=$(dirname "$(readlink -f "$0")")
+packages=$(readlink -f "$1") version=$2 server=$3 dotnet=$4 here=$(dirname "$(readlink -f "$0")")
 work=$(mktemp -d) member=
 trap '[ -z "$member" ] || { kill -9 "$member"; wait "$member" || true; } 2>/dev/null; rm -rf "$work"' EXIT
 
@@ -11,7 +11,7 @@ cp "$here/Program.cs" "$work/app"
 cat >"$work/app/app.csproj" <<XML
 <Project Sdk="Microsoft.NET.Sdk.Web">
   <PropertyGroup>
-    <TargetFramework>net8.0</TargetFramework>
+    <TargetFramework>net$dotnet</TargetFramework>
     <ImplicitUsings>enable</ImplicitUsings>
     <Nullable>enable</Nullable>
     <InvariantGlobalization>true</InvariantGlobalization>
@@ -25,7 +25,7 @@ cat >"$work/app/app.csproj" <<XML
 </Project>
 XML
 # NuGet would prefer its copies of an earlier run with this version. The other packages are kept, because they are large.
-export NUGET_PACKAGES=$packages/../net8-nuget
+export NUGET_PACKAGES=$packages/../lts-nuget
 rm -rf "$NUGET_PACKAGES"/kvstore.*
 dotnet build "$work/app" --use-current-runtime --self-contained -o "$work/out" -nologo -v quiet
 
@@ -42,5 +42,4 @@ plainly=(env -i "PATH=$PATH" "HOME=$work" ${DOTNET_ROOT:+"DOTNET_ROOT=$DOTNET_RO
   --cert-file "$work/certs/m1.crt" --key-file "$work/certs/m1.key" --trusted-ca-file "$work/certs/ca.crt" >"$work/log" 2>&1 &
 member=$!
 
-timeout 300 "${plainly[@]}" "$work/out/app" "$url" "$work/certs" "$member" || { cat "$work/log" >&2; exit 1; }
-echo "1 passed, 0 failed, 0 skipped"
+timeout 300 "${plainly[@]}" "$work/out/app" "$url" "$work/certs" "$member" "$dotnet" || { cat "$work/log" >&2; exit 1; }

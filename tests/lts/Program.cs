@@ -1,5 +1,5 @@
-// An application for .NET 8 and C# 12 that uses each package. run.sh builds it outside the checkout.
-// Arguments: the member's endpoint, the folder of the certificates, and the member's process ID.
+// An application in C# 12, the language of .NET 8, that uses each package. run.sh builds it outside the checkout.
+// Arguments: the member's endpoint, the folder of the certificates, the member's process ID, and .NET's version.
 using System.Diagnostics;
 using KvStore.Client;
 using KvStore.Grpc;
@@ -7,7 +7,7 @@ using Microsoft.AspNetCore.DataProtection;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 
-Expect(Environment.Version.Major == 8, "runs on .NET 8");
+Expect(Environment.Version.ToString(2) == args[3], $"runs on .NET {args[3]}");
 var options = new KvClientOptions
 {
     Endpoints = [args[0]],
@@ -67,7 +67,7 @@ Expect(
     "checks its health"
 );
 
-// Test a ping timeout on .NET 8 too, because each runtime's HTTP handler reports an unanswered ping differently.
+// Test a ping timeout here too, because each runtime's HTTP handler reports an unanswered ping differently.
 using var pinging = new KvClient(
     options with
     {
