@@ -37,7 +37,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 330
     container:
-      image: node:22-bookworm
+      image: node:26-bookworm
       # The run `memory` makes cgroups.
       options: --init --privileged --cgroupns host
     steps:
@@ -57,7 +57,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     container:
-      image: node:22-bookworm
+      image: node:26-bookworm
       options: --init
     steps:
       - uses: actions/checkout@v5
@@ -71,7 +71,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     container:
-      image: node:22-bookworm
+      image: node:26-bookworm
       options: --init
     steps:
       - uses: actions/checkout@v5
@@ -85,7 +85,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     container:
-      image: node:22-bookworm
+      image: node:26-bookworm
       # podman makes cgroups.
       options: --init --privileged --cgroupns host
       # podman's overlay file system cannot lie on that of the job's container.

@@ -16,7 +16,7 @@ jobs:
       # The tests then run the same .NET as the release.
       KVSTORE_CURRENT_RUNTIME: "true"
     container:
-      image: node:22-bookworm
+      image: node:26-bookworm
       # The tests with real faults make namespaces and mounts.
       options: --init --privileged
     steps:

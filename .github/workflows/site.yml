@@ -18,7 +18,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     container:
-      image: node:22-bookworm
+      image: node:26-bookworm
       options: --init
     steps:
       - uses: actions/checkout@v5

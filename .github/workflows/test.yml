@@ -13,7 +13,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:
-      image: node:22-bookworm
+      image: node:26-bookworm
       # The tests with real faults make namespaces and mounts.
       options: --init --privileged
     steps:
