@@ -87,7 +87,7 @@ public sealed class TlsTests : IDisposable
                 },
             }
         );
-        await AssertRefusedAsync(channel);
+        await AssertRefusedWithAnAlertAsync(channel);
         NextRejection().Should().StartWith("x509: ");
     }
 
@@ -200,7 +200,7 @@ public sealed class TlsTests : IDisposable
     {
         await using var host = await StartAsync(Mutual() with { AllowedCommonNames = ["bob"] });
         using var channel = Channel(host, "alice");
-        await AssertRefusedAsync(channel);
+        await AssertRefusedWithAnAlertAsync(channel);
         NextRejection().Should().Be("client certificate authentication failed: common name alice is not allowed");
     }
 
@@ -334,7 +334,7 @@ public sealed class TlsTests : IDisposable
             }
         );
 
-    private static async Task AssertRefusedAsync(GrpcChannel channel)
+    private static async Task<GrpcException> AssertRefusedAsync(GrpcChannel channel)
     {
         var thrown = (
             await Awaiting(() => channel.UnaryAsync(TestMethods.Echo.Path, default))
@@ -344,7 +344,11 @@ public sealed class TlsTests : IDisposable
         // With TLS 1.3, the client finishes its handshake before it learns of the refusal. Even so, it must not have
         // sent the call.
         (thrown.Code, thrown.NeverSent).Should().Be((StatusCode.Unavailable, true));
+        return thrown;
     }
+
+    private static async Task AssertRefusedWithAnAlertAsync(GrpcChannel channel) =>
+        (await AssertRefusedAsync(channel)).ToString().Should().Contain("alert handshake failure");
 
     private string NextRejection()
     {

@@ -4,9 +4,7 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace KvStore.Grpc.Server;
 
-/// <summary>
-/// Checks a verified certificate further: its names must be allowed, and it may have to match the client's address.
-/// </summary>
+/// <summary>Checks a verified certificate further: it may have to match the client's address.</summary>
 internal sealed class ClientCertificateRules(TlsServerOptions tls)
 {
     /// <summary>Null if the certificate is accepted, else the reason.</summary>
@@ -20,8 +18,6 @@ internal sealed class ClientCertificateRules(TlsServerOptions tls)
             return null;
         if (certificate is null)
             return "tls: client didn't provide a certificate";
-        if (CertificateNames.Refusal(certificate, tls.AllowedCommonNames, tls.AllowedHostNames) is { } notAllowed)
-            return notAllowed;
         return tls.VerifyRemoteAddress && remote is IPEndPoint address
             ? await AddressRefusalAsync(certificate, AlternativeNames.Plain(address.Address), cancellationToken)
                 .ConfigureAwait(false)

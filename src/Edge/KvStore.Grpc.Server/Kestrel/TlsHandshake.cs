@@ -12,10 +12,6 @@ namespace KvStore.Grpc.Server;
 /// Runs the TLS handshake of a connection. Unlike Kestrel's own middleware, it reports why a handshake failed, which
 /// operators need ("rejected connection on client endpoint"). One instance per listener; thread-safe.
 /// </summary>
-/// <remarks>
-/// A refused certificate gets no TLS alert: on Linux, .NET 10 checks it after OpenSSL has finished the handshake, and
-/// cannot send an alert then. This ends with a runtime that has https://github.com/dotnet/runtime/pull/115996.
-/// </remarks>
 internal sealed class TlsHandshake
 {
     /// <summary>How long an alert may wait to be sent. It only waits if the other side does not read.</summary>
@@ -133,7 +129,7 @@ internal sealed class TlsHandshake
                         or UnauthorizedAccessException
             )
         {
-            attempt.MayHaveAlert = failure is AuthenticationException && attempt.Refusal is null;
+            attempt.MayHaveAlert = failure is AuthenticationException;
             return attempt.Refusal ?? Describe(failure, connection);
         }
     }
@@ -186,9 +182,10 @@ internal sealed class TlsHandshake
 #pragma warning restore CA1416
     }
 
-    private static string? Refusal(X509Certificate? certificate, X509Chain? chain, TlsMaterial material) =>
+    private string? Refusal(X509Certificate? certificate, X509Chain? chain, TlsMaterial material) =>
         certificate is X509Certificate2 leaf
             ? CertificateCheck.Verify(leaf, chain, material, CertificateRole.Client)
+                ?? CertificateNames.Refusal(leaf, _tls.AllowedCommonNames, _tls.AllowedHostNames)
             : "tls: client didn't provide a certificate";
 
     /// <summary>
@@ -245,8 +242,8 @@ internal sealed class TlsHandshake
         public string? Refusal { get; set; }
 
         /// <summary>
-        /// True if OpenSSL itself refused the handshake, for example over the TLS version or the ciphers. It then
-        /// writes an alert with the cause.
+        /// True if the handshake was refused, for example over the TLS version or the client's certificate. OpenSSL
+        /// then writes an alert with the cause.
         /// </summary>
         public bool MayHaveAlert { get; set; }
     }
