@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
+using System.Security.Authentication;
 using KvStore.Grpc.Client;
 using KvStore.Grpc.Server;
 using KvStore.Testing;
@@ -202,6 +203,16 @@ public sealed class TlsTests : IDisposable
         using var channel = Channel(host, "alice");
         await AssertRefusedWithAnAlertAsync(channel);
         NextRejection().Should().Be("client certificate authentication failed: common name alice is not allowed");
+    }
+
+    [Theory]
+    [InlineData(SslProtocols.Tls12)]
+    [InlineData(SslProtocols.Tls13)]
+    public async Task Client_ThatIsRefused_NamesItsCertificateAsALikelyCause(SslProtocols version)
+    {
+        await using var host = await StartAsync(Mutual() with { AllowedCommonNames = ["bob"], Protocols = version });
+        using var channel = Channel(host, "alice");
+        (await AssertRefusedAsync(channel)).Message.Should().Match("*may have refused*the client certificate*");
     }
 
     [Fact]

@@ -129,6 +129,9 @@ internal sealed class TlsClientHandshake(EndpointName name, TlsClientOptions opt
         var text = isFinished
             ? "the server closed the connection after the handshake; it may have refused the client certificate"
             : $"handshake failed: {TransportErrors.Reason(failure)}";
+        // With TLS 1.2, a server on .NET refuses a certificate during the handshake, with this general alert.
+        if (!isFinished && OpenSslErrors.IsHandshakeFailure(failure))
+            text += "; the server may have refused the ciphers or the client certificate";
         return new DialException(ConnectionCause.Handshake, "tls: " + text, failure)
         {
             IsFromTlsServer = isFinished || OpenSslErrors.IsAlert(failure),

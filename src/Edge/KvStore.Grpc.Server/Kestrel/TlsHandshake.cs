@@ -243,7 +243,7 @@ internal sealed class TlsHandshake
 
         /// <summary>
         /// True if the handshake was refused, for example over the TLS version or the client's certificate. OpenSSL
-        /// then writes an alert with the cause.
+        /// may then have written an alert.
         /// </summary>
         public bool MayHaveAlert { get; set; }
     }

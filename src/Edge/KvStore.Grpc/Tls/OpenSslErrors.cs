@@ -13,6 +13,9 @@ internal static class OpenSslErrors
     /// <summary>The other side ended the handshake with an alert.</summary>
     public static bool IsAlert(Exception failure) => Reason(failure) is >= FirstAlert and <= FirstAlert + byte.MaxValue;
 
+    /// <summary>The other side sent the alert handshake_failure, which names no cause.</summary>
+    public static bool IsHandshakeFailure(Exception failure) => Reason(failure) == FirstAlert + 40;
+
     /// <summary>
     /// The name of an alert that refuses our certificate (RFC 8446, section 6.2); null for any other failure.
     /// </summary>
