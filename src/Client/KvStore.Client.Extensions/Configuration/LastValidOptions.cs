@@ -14,7 +14,7 @@ public static class LastValidOptions
     /// <summary>
     /// If changed settings cannot be bound or fail a validation, logs a warning and keeps the last valid options in
     /// use, as a whole, without calling the listeners of `OnChange`. This includes `ValidateOnStart`: a host that
-    /// starts with invalid settings has no valid ones, and fails.
+    /// starts with invalid settings has no valid ones, and fails. The validators must be synchronous.
     /// </summary>
     public static OptionsBuilder<T> KeepLastValid<[DynamicallyAccessedMembers(Constructor)] T>(
         this OptionsBuilder<T> builder
