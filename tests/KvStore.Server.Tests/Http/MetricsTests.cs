@@ -12,8 +12,8 @@ namespace KvStore.Server.Tests;
 public sealed class MetricsTests
 {
     /// <summary>
-    /// Requests to the JSON gateway, each with the samples that it must change and by how much. Zero means any
-    /// increase.
+    /// Requests to the JSON gateway, each with the samples that it must change and the least change. Zero means any
+    /// increase, and a fraction means no change.
     /// </summary>
     private static readonly (string Path, string Body, (string Sample, double By)[] Grown)[] _acts =
     [
@@ -165,18 +165,15 @@ public sealed class MetricsTests
         {
             var before = await MetricsPage.ReadAsync(http, member);
             await ActAsync(http, member, path, body);
-            var after = await MetricsPage.ReadAsync(http, member);
-            foreach (var (sample, by) in grown)
+            // As in etcd, a call is answered before all of its metrics have moved, such as the applied index.
+            var unmet = "";
+            await Until.TrueAsync(AreAllMetAsync, Timeouts.Shorter, details: () => unmet, what: $"{path} {body}");
+
+            async Task<bool> AreAllMetAsync()
             {
-                var moved = after[sample] - before[sample];
-                // `by` is the least expected change of the metric, with two special cases: 0 means any increase, and a
-                // fraction means no change.
-                (
-                    by == 0 ? moved > 0
-                    : Math.Abs(by) < 1 ? moved == 0
-                    : by > 0 ? moved >= by
-                    : moved <= by
-                ).Should().BeTrue($"{path} {body}: {sample} moved by {moved}, not by {by}");
+                var after = await MetricsPage.ReadAsync(http, member);
+                unmet = string.Join('\n', UnmetChanges(grown, before, after));
+                return unmet.Length == 0;
             }
         }
 
@@ -485,6 +482,27 @@ public sealed class MetricsTests
 
     private static double Sum(MetricsPage page, string prefix) =>
         page.Samples.Where(sample => sample.StartsWith(prefix, StringComparison.Ordinal)).Sum(sample => page[sample]);
+
+    private static IEnumerable<string> UnmetChanges(
+        (string Sample, double By)[] expected,
+        MetricsPage before,
+        MetricsPage after
+    )
+    {
+        foreach (var (sample, by) in expected)
+        {
+            var moved = after[sample] - before[sample];
+            var isMet = by switch
+            {
+                0 => moved > 0,
+                > -1 and < 1 => moved == 0,
+                > 0 => moved >= by,
+                _ => moved <= by,
+            };
+            if (!isMet)
+                yield return $"{sample} moved by {moved}, not by {by}";
+        }
+    }
 
     private static Task UntilAsync(HttpClient http, ServerProcess member, Func<MetricsPage, bool> holds) =>
         Until.TrueAsync(
