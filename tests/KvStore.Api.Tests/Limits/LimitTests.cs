@@ -316,19 +316,21 @@ public sealed class LimitTests : IAsyncLifetime
             }
         );
 
-        await using var channel = LocalChannel.Open(
+        await using var put = LocalCall.Open(
             middleware,
+            GrpcPaths.Put,
             new HeaderDictionary(),
             timeout: null,
             new DefaultHttpContext()
         );
-        using var put = new KV.KVClient(channel.Invoker).PutAsync(Put("a/1"));
+        var answer = put.AskAsync(Put("a/1").ToByteArray(), PutResponse.Parser.ParseFrom).AsTask();
         await Until.TrueAsync(() => delays.Timers.Any(static timer => timer.IsDelay));
         _time.Advance(TimeSpan.FromSeconds(1));
         delays.Advance(delays.Timers.Single(static timer => timer.IsDelay).DueTime);
         (await finished.Task.WaitAsync(TimeSpan.FromMinutes(1)))
             .Should()
             .Be((TimeSpan.FromMilliseconds(3), Put("a/1"), StatusCode.ResourceExhausted));
+        await Awaiting(() => answer).Should().ThrowAsync<global::Grpc.Core.RpcException>();
     }
 
     [Fact]

@@ -55,6 +55,8 @@ internal static class Listeners
             });
         if (options.HasLargeBlocks)
             builder.Services.AddSingleton<IMemoryPoolFactory<byte>, PeerSocketBlocks>();
+        else if (limits.Memory is { } clients)
+            builder.Services.AddSingleton(clients.SocketBlocks);
         // Handle a peer's message on the thread that has read it. Posting it to a lane costs less than switching
         // threads, and a heartbeat must not wait in the thread pool. For clients, the switch pays off: the answers of
         // many calls share one write.

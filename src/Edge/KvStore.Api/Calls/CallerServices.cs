@@ -1,3 +1,4 @@
+using Google.Protobuf;
 using Grpc.Core;
 using KvStore.Grpc.Server;
 using KvStore.Protocol;
@@ -16,6 +17,12 @@ namespace KvStore.Api;
 /// </remarks>
 internal sealed class CallerServices(GrpcCall call)
 {
+    private const string RangePath = "/etcdserverpb.KV/Range";
+    private const string DeleteRangePath = "/etcdserverpb.KV/DeleteRange";
+    private const string TxnPath = "/etcdserverpb.KV/Txn";
+    private const string WatchPath = "/etcdserverpb.Watch/Watch";
+    private const string LeaseGrantPath = "/etcdserverpb.Lease/LeaseGrant";
+
     /// <summary>Cancelled when the caller disconnects or its deadline passes.</summary>
     public CancellationToken Caller => call.CancellationToken;
 
@@ -24,8 +31,7 @@ internal sealed class CallerServices(GrpcCall call)
     /// </summary>
     public IDisposable? BeginWait() => HalfClose.EndsWait(call.Origin);
 
-    public Task<TxnResponse> TxnAsync(TxnRequest request) =>
-        ChangeAsync(services => new KV.KVClient(services).TxnAsync(request));
+    public Task<TxnResponse> TxnAsync(TxnRequest request) => ChangeAsync(TxnPath, request, TxnResponse.Parser);
 
     /// <summary>
     /// Runs a transaction that only undoes an authorized write of this call. If the caller has lost the permission for
@@ -64,7 +70,7 @@ internal sealed class CallerServices(GrpcCall call)
         {
             try
             {
-                return await AskAsync(services => new KV.KVClient(services).RangeAsync(request)).ConfigureAwait(false);
+                return await AskAsync(RangePath, request, RangeResponse.Parser).ConfigureAwait(false);
             }
             catch (RpcException refused) when (isUserKnown && refused.Status.Detail == EtcdErrors.AuthOldRevision.Text)
             {
@@ -74,10 +80,10 @@ internal sealed class CallerServices(GrpcCall call)
     }
 
     public Task<DeleteRangeResponse> DeleteAsync(DeleteRangeRequest request) =>
-        ChangeAsync(services => new KV.KVClient(services).DeleteRangeAsync(request));
+        ChangeAsync(DeleteRangePath, request, DeleteRangeResponse.Parser);
 
     public Task<LeaseGrantResponse> GrantAsync(LeaseGrantRequest request) =>
-        ChangeAsync(services => new Protocol.Etcd.Lease.LeaseClient(services).LeaseGrantAsync(request));
+        ChangeAsync(LeaseGrantPath, request, LeaseGrantResponse.Parser);
 
     /// <summary>
     /// Yields one watcher's responses, except the "created" confirmation. Ends when the watcher is cancelled; the last
@@ -85,14 +91,12 @@ internal sealed class CallerServices(GrpcCall call)
     /// </summary>
     public async IAsyncEnumerable<WatchResponse> WatchAsync(WatchCreateRequest request)
     {
-        var channel = LocalChannel.Open(call, Caller);
-        await using (channel.ConfigureAwait(false))
+        var watch = LocalCall.Open(call, WatchPath, Caller);
+        await using (watch.ConfigureAwait(false))
         {
-            using var watch = new Protocol.Etcd.Watch.WatchClient(channel.Invoker).Watch();
-            var asking = watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = request });
-            while (await NextAsync(asking, watch.ResponseStream).ConfigureAwait(false))
+            watch.SendOnly(new WatchRequest { CreateRequest = request }.ToByteArray());
+            while (await NextAsync(watch).ConfigureAwait(false) is { } response)
             {
-                var response = watch.ResponseStream.Current;
                 if (!response.Created || response.Canceled)
                     yield return response;
                 if (response.Canceled)
@@ -101,12 +105,11 @@ internal sealed class CallerServices(GrpcCall call)
         }
     }
 
-    private async ValueTask<bool> NextAsync(Task asking, IAsyncStreamReader<WatchResponse> answers)
+    private async ValueTask<WatchResponse?> NextAsync(LocalCall watch)
     {
         try
         {
-            await asking.ConfigureAwait(false);
-            return await answers.MoveNext(CancellationToken.None).ConfigureAwait(false);
+            return await watch.ReceiveAsync(WatchResponse.Parser.ParseFrom).ConfigureAwait(false);
         }
         catch (RpcException ended)
         {
@@ -115,25 +118,27 @@ internal sealed class CallerServices(GrpcCall call)
         }
     }
 
-    private Task<TResponse> ChangeAsync<TResponse>(Func<CallInvoker, AsyncUnaryCall<TResponse>> change)
+    private Task<TResponse> ChangeAsync<TResponse>(string path, IMessage request, MessageParser<TResponse> parser)
+        where TResponse : class, IMessage<TResponse>
     {
         call.MayHaveEffect = true;
-        return AskAsync(change);
+        return AskAsync(path, request, parser);
     }
 
-    private async Task<TResponse> AskAsync<TResponse>(Func<CallInvoker, AsyncUnaryCall<TResponse>> ask)
+    private async Task<TResponse> AskAsync<TResponse>(string path, IMessage request, MessageParser<TResponse> parser)
+        where TResponse : class, IMessage<TResponse>
     {
         // Ignore the caller's cancellation: the result of a write is needed, because the write may have to be undone.
-        var channel = LocalChannel.Open(call, CancellationToken.None);
-        await using (channel.ConfigureAwait(false))
+        var nested = LocalCall.Open(call, path, CancellationToken.None);
+        await using (nested.ConfigureAwait(false))
         {
             try
             {
-                var response = await ask(channel.Invoker).ConfigureAwait(false);
+                var response = await nested.AskAsync(request.ToByteArray(), parser.ParseFrom).ConfigureAwait(false);
                 // Remember the user for later nested calls, but not after a lease grant. A grant also accepts a JWT
                 // issued before a change of users or roles, and such a JWT must not give access to keys.
                 if (response is not LeaseGrantResponse)
-                    EtcdCall.Of(call).NestedUser ??= EtcdCall.Of(channel.Call!).Owner;
+                    EtcdCall.Of(call).NestedUser ??= EtcdCall.Of(nested.Call!).Owner;
                 return response;
             }
             catch (RpcException refused)

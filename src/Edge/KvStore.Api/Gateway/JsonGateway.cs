@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Collections.Concurrent;
 using System.IO.Pipelines;
 using Google.Protobuf.Reflection;
 using Grpc.Core;
@@ -36,8 +35,6 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
 
     private static readonly GrpcStatus _notFound = new(StatusCode.NotFound, "Not Found");
     private static readonly GrpcStatus _methodNotAllowed = new(StatusCode.Unimplemented, "Method Not Allowed");
-
-    private static readonly ConcurrentDictionary<MethodDescriptor, Method<Request, ByteWriter>> _methods = new();
 
     private readonly int _bodyBytesMax = checked(middleware.Options.ReceiveBytesMax * BodyBytesPerMessageByte);
 
@@ -104,13 +101,13 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
         ReadOnlyMemory<byte> request = default;
         if (!method.IsClientStreaming && await values.NextAsync(http.RequestAborted).ConfigureAwait(false) is { } json)
             request = JsonRequest.Encode(method.InputType, json);
-        var channel = LocalChannel.Open(middleware, metadata, timeout, http);
-        await using (channel.ConfigureAwait(false))
+        var call = LocalCall.Open(middleware, $"/{method.Service.FullName}/{method.Name}", metadata, timeout, http);
+        await using (call.ConfigureAwait(false))
         {
             if (!method.IsServerStreaming)
-                await AnswerOnceAsync(http, method, channel, request).ConfigureAwait(false);
+                await AnswerOnceAsync(http, method, call, request).ConfigureAwait(false);
             else
-                await StreamAsync(http, method, channel, values, request).ConfigureAwait(false);
+                await StreamAsync(http, method, call, values, request).ConfigureAwait(false);
         }
     }
 
@@ -153,31 +150,6 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
         return true;
     }
 
-    /// <summary>
-    /// The gRPC method for gateway calls: it sends encoded requests, and converts responses to JSON. Cached, because
-    /// the gRPC package retains each method object.
-    /// </summary>
-    private static Method<Request, ByteWriter> JsonMethod(MethodDescriptor method) =>
-        _methods.GetOrAdd(method, static method => new(
-                method.IsServerStreaming ? MethodType.DuplexStreaming : MethodType.Unary,
-                method.Service.FullName,
-                method.Name,
-                Marshallers.Create<Request>(
-                    static (request, context) =>
-                    {
-                        context.SetPayloadLength(request.Bytes.Length);
-                        context.GetBufferWriter().Write(request.Bytes.Span);
-                        context.Complete();
-                    },
-                    static _ => throw new NotSupportedException("requests can only be written")
-                ),
-                Marshallers.Create(
-                    static (ByteWriter _, SerializationContext _) =>
-                        throw new NotSupportedException("answers can only be read"),
-                    context => JsonOf(method, context.PayloadAsReadOnlySequence())
-                )
-            ));
-
     private static ByteWriter JsonOf(MethodDescriptor method, in ReadOnlySequence<byte> answer)
     {
         var json = new ByteWriter();
@@ -192,32 +164,24 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
     private static async Task AnswerOnceAsync(
         HttpContext http,
         MethodDescriptor method,
-        LocalChannel channel,
+        LocalCall call,
         ReadOnlyMemory<byte> request
     )
     {
         ByteWriter body;
         try
         {
-            body = await channel
-                .Invoker.AsyncUnaryCall(JsonMethod(method), host: null, default, new Request(request))
-                .ConfigureAwait(false);
+            body = await call.AskAsync(request, answer => JsonOf(method, answer)).ConfigureAwait(false);
         }
         catch (RpcException refused)
         {
-            // A DebugException means that converting the response failed, usually for lack of memory, so the call may
-            // have taken effect.
-            var isLost = refused.Status.DebugException is not null && channel.MayHaveEffect;
-            await WriteErrorAsync(http, isLost ? GrpcCall.OutcomeUnknown : refused.Status.ToStatus())
-                .ConfigureAwait(false);
+            await WriteErrorAsync(http, refused.Status.ToStatus()).ConfigureAwait(false);
             return;
         }
 
         BeginAnswer(http);
         http.Response.ContentLength = body.WrittenCount;
-        await channel
-            .PassOnAsync(http.Response.BodyWriter, body.WrittenMemory, http.RequestAborted)
-            .ConfigureAwait(false);
+        await call.PassOnAsync(http.Response.BodyWriter, body.WrittenMemory, http.RequestAborted).ConfigureAwait(false);
         body.Release();
     }
 
@@ -225,7 +189,7 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
     private static async Task StreamAsync(
         HttpContext http,
         MethodDescriptor method,
-        LocalChannel channel,
+        LocalCall call,
         JsonObjectReader values,
         ReadOnlyMemory<byte> request
     )
@@ -233,15 +197,14 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
         // End Watch and Observe soon after the client half-closes. Other streams end by themselves.
         using var wait = method.Name is "Watch" or "Observe" ? HalfClose.EndsWait(http, _halfClosedStreamTime) : null;
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
-        using var call = channel.Invoker.AsyncDuplexStreamingCall(JsonMethod(method), host: null, default);
-        var sending = SendAsync(call.RequestStream, method, values, request, ending.Token);
+        var sending = SendAsync(call, method, values, request, ending.Token);
         try
         {
-            while (await call.ResponseStream.MoveNext(CancellationToken.None).ConfigureAwait(false))
+            while (await call.ReceiveAsync(answer => JsonOf(method, answer)).ConfigureAwait(false) is { } line)
             {
                 if (!http.Response.HasStarted)
                     BeginAnswer(http);
-                if (!await TrySendAsync(http, call.ResponseStream.Current).ConfigureAwait(false))
+                if (!await TrySendAsync(http, line).ConfigureAwait(false))
                     return;
             }
         }
@@ -261,7 +224,7 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
     /// the sending; the stream continues without it.
     /// </summary>
     private static async Task SendAsync(
-        IClientStreamWriter<Request> requests,
+        LocalCall call,
         MethodDescriptor method,
         JsonObjectReader values,
         ReadOnlyMemory<byte> request,
@@ -271,21 +234,20 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
         try
         {
             if (!method.IsClientStreaming)
-                await requests.WriteAsync(new Request(request), cancellationToken).ConfigureAwait(false);
-            while (
-                method.IsClientStreaming && await values.NextAsync(cancellationToken).ConfigureAwait(false) is { } json
-            )
-                await requests
-                    .WriteAsync(new Request(JsonRequest.Encode(method.InputType, json)), cancellationToken)
-                    .ConfigureAwait(false);
+                call.SendOnly(request.Span);
+            var takesMore = method.IsClientStreaming;
+            while (takesMore && await values.NextAsync(cancellationToken).ConfigureAwait(false) is { } json)
+            {
+                var next = JsonRequest.Encode(method.InputType, json);
+                takesMore = await call.TrySendAsync(next, cancellationToken).ConfigureAwait(false);
+            }
         }
-        catch (Exception ended)
-            when (ended is GatewayException or RpcException or OperationCanceledException or IOException)
+        catch (Exception ended) when (ended is GatewayException or OperationCanceledException or IOException)
         {
             // Ignored: the answers show how the call ended.
         }
 
-        await requests.CompleteAsync().ConfigureAwait(false);
+        call.CompleteRequests();
     }
 
     private static async Task EndWithErrorAsync(HttpContext http, GrpcStatus status)
@@ -307,23 +269,11 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
     /// </summary>
     private static async ValueTask<bool> TrySendAsync(HttpContext http, ByteWriter line)
     {
-        // Reserve three times the line's size: for the line, its copy in the connection's buffers, and the next message
-        // in the call's buffers.
-        var memory = ConnectionMemory.Of(http);
-        var bytes = 3L * line.WrittenCount;
-        memory?.Add(bytes);
-        try
-        {
-            var sent = await http
-                .Response.BodyWriter.WriteAsync(line.WrittenMemory, http.RequestAborted)
-                .ConfigureAwait(false);
-            line.Release();
-            return !sent.IsCompleted;
-        }
-        finally
-        {
-            memory?.Add(-bytes);
-        }
+        var sent = await http
+            .Response.BodyWriter.WriteAsync(line.WrittenMemory, http.RequestAborted)
+            .ConfigureAwait(false);
+        line.Release();
+        return !sent.IsCompleted;
     }
 
     private static void BeginAnswer(HttpContext http)
@@ -351,6 +301,4 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
         if (http.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } size)
             size.MaxRequestBodySize = null;
     }
-
-    private sealed record Request(ReadOnlyMemory<byte> Bytes);
 }

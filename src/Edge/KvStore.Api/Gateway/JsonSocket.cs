@@ -4,7 +4,6 @@ using System.Net.WebSockets;
 using System.Security.Cryptography;
 using System.Text;
 using KvStore.Grpc.Server;
-using KvStore.Primitives;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 
@@ -223,93 +222,5 @@ internal static class JsonSocket
     private sealed class Body(PipeReader reader) : IRequestBodyPipeFeature
     {
         public PipeReader Reader => reader;
-    }
-}
-
-/// <summary>
-/// Sends each line as one text message, without its line end. Text without a line end is sent when the stream is
-/// completed. Only <paramref name="aborted"/> interrupts a message, because no close frame can follow half a message.
-/// </summary>
-internal sealed class SocketLines(WebSocket socket, CancellationToken aborted) : Stream
-{
-    private readonly ByteWriter _line = new();
-
-    public override bool CanRead => false;
-
-    public override bool CanSeek => false;
-
-    public override bool CanWrite => true;
-
-    public override long Length => throw new NotSupportedException();
-
-    public override long Position
-    {
-        get => throw new NotSupportedException();
-        set => throw new NotSupportedException();
-    }
-
-    public override async ValueTask WriteAsync(
-        ReadOnlyMemory<byte> buffer,
-        CancellationToken cancellationToken = default
-    )
-    {
-        cancellationToken.ThrowIfCancellationRequested();
-        while (buffer.Span.IndexOf((byte)'\n') is >= 0 and var end)
-        {
-            _line.Write(buffer.Span[..end]);
-            buffer = buffer[(end + 1)..];
-            await SendAsync().ConfigureAwait(false);
-        }
-
-        _line.Write(buffer.Span);
-    }
-
-    public override Task WriteAsync(byte[] buffer, int offset, int count, CancellationToken cancellationToken) =>
-        WriteAsync(buffer.AsMemory(offset, count), cancellationToken).AsTask();
-
-    public override Task FlushAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public override void Flush()
-    {
-        // Nothing to do: whole lines were already sent.
-    }
-
-    public override async ValueTask DisposeAsync()
-    {
-        try
-        {
-            if (_line.WrittenSpan.Length > 0 && socket.State == WebSocketState.Open)
-                await SendAsync().ConfigureAwait(false);
-        }
-        catch (Exception gone) when (gone is OperationCanceledException or IOException)
-        {
-            // The client is gone, so there is nothing to send.
-        }
-
-        await base.DisposeAsync().ConfigureAwait(false);
-    }
-
-    public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-    public override void SetLength(long value) => throw new NotSupportedException();
-
-    public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    private async ValueTask SendAsync()
-    {
-        try
-        {
-            await socket
-                .SendAsync(_line.WrittenMemory, WebSocketMessageType.Text, endOfMessage: true, aborted)
-                .ConfigureAwait(false);
-        }
-        catch (WebSocketException gone)
-        {
-            throw new IOException(gone.Message, gone);
-        }
-
-        _line.Clear();
     }
 }

@@ -167,7 +167,7 @@ public class GrpcCall : IHttpRequestLifetimeFeature
 
     /// <summary>
     /// The request that the client sent. It differs from <see cref="Http"/> for a call through a
-    /// <see cref="LocalChannel"/>.
+    /// <see cref="LocalCall"/>.
     /// </summary>
     public HttpContext Origin => LocalExchange?.Origin ?? _http;
 
@@ -178,12 +178,6 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     internal int HeaderBytes { get; }
 
     internal ConnectionMemory? Memory { get; }
-
-    /// <summary>
-    /// For an in-process stream, the client connection that is charged for its messages; otherwise null.
-    /// </summary>
-    internal ConnectionMemory? CollectingConnection =>
-        Memory is null && Method.Shape != RpcShape.Unary ? ConnectionMemory.Of(Origin) : null;
 
     internal GrpcMiddleware Middleware => _middleware;
 
@@ -219,9 +213,12 @@ public class GrpcCall : IHttpRequestLifetimeFeature
             return _middleware.Options.StoppingStatus;
         if (endedFromOutside)
             return new GrpcStatus(StatusCode.Canceled, GrpcTexts.Canceled);
-        if (_middleware.Options.StatusOfException?.Invoke(exception) is { } expected)
-            return expected;
+        return _middleware.Options.StatusOfException?.Invoke(exception) ?? ReportUnexpected(exception);
+    }
 
+    /// <summary>Reports a failure of the server itself, and returns the status for the client.</summary>
+    internal GrpcStatus ReportUnexpected(Exception exception)
+    {
         _middleware.Options.OnUnhandledException?.Invoke(this, exception);
         if (MayHaveEffect)
             return OutcomeUnknown;

@@ -5,7 +5,7 @@ using Microsoft.AspNetCore.Http.Features;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// The in-memory HTTP/2 stream of a <see cref="LocalChannel"/>: two pipes for the bodies, and the request features that
+/// The in-memory HTTP/2 stream of a <see cref="LocalCall"/>: two pipes for the bodies, and the request features that
 /// the middleware needs. The pipes are as small as a connection's window, which gives backpressure.
 /// </summary>
 internal sealed class LocalExchange
@@ -23,10 +23,10 @@ internal sealed class LocalExchange
 
     private readonly Pipe _request = new();
     private readonly Pipe _response = new();
-    private readonly TaskCompletionSource _begun = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly CancellationTokenSource _aborting;
     private readonly HttpContext _origin;
     private SharedBudget? _budget;
+    private bool _hasStarted;
 
     /// <param name="origin">The request that causes the call.</param>
     /// <param name="cancellationToken">Ends the call.</param>
@@ -40,16 +40,18 @@ internal sealed class LocalExchange
     /// <summary>The client's request that causes the call, directly or through other calls in memory.</summary>
     public HttpContext Origin => _origin.Features.Get<LocalExchange>()?.Origin ?? _origin;
 
+    public PipeWriter RequestBody => _request.Writer;
+
     public PipeReader ResponseBody => _response.Reader;
 
     public PipeReader Reader => _request.Reader;
 
     public IHeaderDictionary Trailers { get; set; } = new HeaderDictionary();
 
-    public override bool HasStarted => _begun.Task.IsCompleted;
+    public override bool HasStarted => _hasStarted;
 
-    /// <summary>Completes when the headers of the answer exist: before its first message, or at its end.</summary>
-    public Task Begun => _begun.Task;
+    /// <summary>Where the status is once the handler has ended. A call without an answer has no trailers.</summary>
+    public IHeaderDictionary StatusHeaders => _hasStarted ? Trailers : Headers;
 
     public PipeWriter Writer => _response.Writer;
 
@@ -58,9 +60,49 @@ internal sealed class LocalExchange
     // Unused: the middleware writes to the pipe.
     Stream IHttpResponseBodyFeature.Stream => Body;
 
+    /// <summary>The call that runs in a context of <see cref="NewContext"/>; null unless its handler has begun.</summary>
+    public static GrpcCall? CallOf(HttpContext context) =>
+        context.Features.Get<IHttpRequestLifetimeFeature>() as GrpcCall;
+
+    /// <summary>The request that the middleware gets, with the address and the certificate of the origin.</summary>
+    public HttpContext NewContext(string path, IHeaderDictionary metadata, string? timeout)
+    {
+        IHeaderDictionary headers = new HeaderDictionary();
+        foreach (var (name, values) in metadata)
+        {
+            if (!GrpcHeaders.IsReserved(name))
+                headers[name] = values;
+        }
+
+        headers.ContentType = GrpcHeaders.ContentType;
+        headers.GrpcTimeout = timeout;
+        var features = new FeatureCollection();
+        features.Set<IHttpRequestFeature>(
+            new HttpRequestFeature
+            {
+                Protocol = HttpProtocol.Http2,
+                Method = HttpMethods.Post,
+                Scheme = "http",
+                Path = path,
+                Headers = headers,
+            }
+        );
+        features.Set<IRequestBodyPipeFeature>(this);
+        features.Set<IHttpResponseFeature>(this);
+        features.Set<IHttpResponseBodyFeature>(this);
+        features.Set<IHttpResponseTrailersFeature>(this);
+        features.Set<IHttpRequestLifetimeFeature>(this);
+        features.Set(this);
+        if (_origin.Features.Get<IHttpConnectionFeature>() is { } connection)
+            features.Set(connection);
+        if (_origin.Features.Get<ITlsConnectionFeature>() is { } tls)
+            features.Set(tls);
+        return new DefaultHttpContext(features);
+    }
+
     public Task StartAsync(CancellationToken cancellationToken = default)
     {
-        _begun.TrySetResult();
+        _hasStarted = true;
         return Task.CompletedTask;
     }
 
@@ -86,35 +128,12 @@ internal sealed class LocalExchange
         _budget = budget;
     }
 
-    /// <summary>Passes the caller's messages to the handler until the caller ends its requests.</summary>
-    public async Task TakeRequestAsync(HttpContent content)
-    {
-        try
-        {
-            await content.CopyToAsync(_request.Writer.AsStream(leaveOpen: true), RequestAborted).ConfigureAwait(false);
-        }
-        catch (Exception ended) when (ended is OperationCanceledException or HttpRequestException or IOException)
-        {
-            // The call ended before all requests were sent.
-        }
-        finally
-        {
-            await _request.Writer.CompleteAsync().ConfigureAwait(false);
-        }
-    }
-
     /// <summary>Call this when the handler has ended and no longer reads or writes.</summary>
-    public async ValueTask CompleteServerAsync()
+    public void CompleteServer()
     {
-        _begun.TrySetResult();
-        await _request.Reader.CompleteAsync().ConfigureAwait(false);
-        await _response.Writer.CompleteAsync().ConfigureAwait(false);
+        _request.Reader.Complete();
+        _response.Writer.Complete();
     }
-
-    /// <summary>
-    /// Called when the caller needs no more data. If the handler still writes, it notices that the reader is gone.
-    /// </summary>
-    public ValueTask CompleteClientAsync() => _response.Reader.CompleteAsync();
 
     /// <summary>Called when both sides have ended.</summary>
     public void Release()

@@ -127,7 +127,7 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
             return FlushChunkAsync();
         if (_largeAnswer is { MustKeepUp: true } && call.Memory?.LargeChunks is { } chunks && chunks.TryTake())
             return WriteLargeChunksAsync(chunks);
-        return call.CollectingConnection is { } origin ? WriteCollectedAsync(origin) : WriteChunksAsync();
+        return WriteChunksAsync();
     }
 
     /// <summary>
@@ -225,31 +225,6 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
             _connection.Writer.Advance(_filled);
         _filled = 0;
         _lent = default;
-    }
-
-    /// <summary>
-    /// Writes a large message of an in-process stream, and charges the client's connection for the copies that the
-    /// caller makes to convert it.
-    /// </summary>
-    private async ValueTask<FlushResult> WriteCollectedAsync(ConnectionMemory origin)
-    {
-        var bytes =
-            LocalExchange.CopiesOfAnswer
-            * ((_overflow?.WrittenCount ?? 0L) + (_largeAnswer?.Body.Length ?? 0) + (_largeAnswer?.RestBytes ?? 0));
-        if (!origin.TryAdd(bytes))
-        {
-            origin.Abort();
-            throw new OperationCanceledException("there is no memory for the message");
-        }
-
-        try
-        {
-            return await WriteChunksAsync().ConfigureAwait(false);
-        }
-        finally
-        {
-            origin.Add(-bytes);
-        }
     }
 
     private async ValueTask<FlushResult> WriteLargeChunksAsync(LargeChunks chunks)

@@ -47,6 +47,7 @@ public sealed class ClientMemory
         _closings = new LogThrottle(time);
         _onClosed = onClosed;
         LargeChunks = new LargeChunks(this);
+        SocketBlocks = new SocketBlocks(this);
     }
 
     /// <summary>
@@ -77,6 +78,9 @@ public sealed class ClientMemory
     }
 
     public long HeldBytes => Volatile.Read(ref _heldBytes);
+
+    /// <summary>Register this with the web server, so that its sockets keep no buffers of their own.</summary>
+    public IMemoryPoolFactory<byte> SocketBlocks { get; }
 
     internal LargeChunks LargeChunks { get; }
 

@@ -11,7 +11,7 @@ namespace KvStore.Grpc.Server;
 /// server takes the buffers of the connection's streams, so it knows of every request that is not read and every
 /// response that is not sent. Any thread.
 /// </summary>
-public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
+public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature, IBlockLender
 {
     /// <summary>Headers up to this size are part of <see cref="CallBytes"/>.</summary>
     internal const int UsualHeaderBytes = 1024;
@@ -105,12 +105,12 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
             minBufferSize <= MemoryBlock.Bytes
                 ? _all.TakeBlock()
                 : new MemoryBlock(LargeArrays.Pool.Rent(minBufferSize));
-        block.LendTo(this);
+        block.LendBy(this);
         Add(block.CountedBytes);
         return block;
     }
 
-    internal void Return(MemoryBlock block)
+    void IBlockLender.Return(MemoryBlock block)
     {
         Add(-block.CountedBytes);
         if (block.Array.Length == MemoryBlock.Bytes)

@@ -2,13 +2,13 @@ using System.Buffers;
 
 namespace KvStore.Grpc.Server;
 
-/// <summary>A pooled buffer of an HTTP/2 stream.</summary>
+/// <summary>A pooled buffer of an HTTP/2 stream or a socket.</summary>
 internal sealed class MemoryBlock(byte[] array) : IMemoryOwner<byte>
 {
     /// <summary>The size that the web server asks for.</summary>
     public const int Bytes = 4096;
 
-    private ConnectionMemory? _owner;
+    private IBlockLender? _lender;
 
     public byte[] Array => array;
 
@@ -20,7 +20,13 @@ internal sealed class MemoryBlock(byte[] array) : IMemoryOwner<byte>
     /// </summary>
     public int CountedBytes => array.Length + (Bytes / 2);
 
-    public void LendTo(ConnectionMemory owner) => _owner = owner;
+    public void LendBy(IBlockLender lender) => _lender = lender;
 
-    public void Dispose() => Interlocked.Exchange(ref _owner, null)?.Return(this);
+    public void Dispose() => Interlocked.Exchange(ref _lender, null)?.Return(this);
+}
+
+/// <summary>Takes a block back when its user disposes it.</summary>
+internal interface IBlockLender
+{
+    void Return(MemoryBlock block);
 }
