@@ -4,8 +4,7 @@ namespace KvStore.Server;
 /// Detects from its allocations and its processor time that a member has become idle, once after each load.
 /// </summary>
 /// <remarks>
-/// The allocations alone do not tell. When the collector retires a heap, .NET 10's count of allocated bytes stands
-/// still until the other heaps have made up for it (dotnet/runtime#131069), which can take minutes of a full load.
+/// The allocations alone do not tell: work in RocksDB, such as a hash or a merge, allocates almost nothing on the heap.
 /// </remarks>
 /// <param name="interval">The time between two calls.</param>
 internal sealed class QuietTime(TimeSpan interval)

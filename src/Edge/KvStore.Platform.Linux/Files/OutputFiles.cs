@@ -66,7 +66,8 @@ public static class OutputFiles
     }
 
     /// <summary>
-    /// Writes the stream's buffer, and syncs the file. On Linux, .NET 10's own sync reports success when fsync fails.
+    /// Writes the stream's buffer, and syncs the file. On Linux, .NET's own sync reports success for EROFS, which a
+    /// file system returns once an error has made it read-only.
     /// </summary>
     public static void Sync(FileStream file)
     {
