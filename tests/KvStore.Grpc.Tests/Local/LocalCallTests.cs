@@ -162,7 +162,7 @@ public sealed class LocalCallTests
             .Be(new GrpcStatus(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded));
     }
 
-    /// <summary>The caller converts and sends a message after it has received it, which takes most of the memory.</summary>
+    /// <summary>Most of a message's memory is needed after its arrival, to convert and send it.</summary>
     [Theory]
     [InlineData(100)]
     [InlineData(LargeBytes)]
@@ -180,6 +180,40 @@ public sealed class LocalCallTests
         clients.HeldBytes.Should().Be(LocalExchange.CopiesOfAnswer * "bye".Length);
         await call.ReceiveAsync(TextOf);
         clients.HeldBytes.Should().Be(0);
+    }
+
+    [Fact]
+    public async Task MessageOfAStream_ThatGrowsWhenConverted_IsChargedInFull()
+    {
+        var clients = new ClientMemory(LargeBytes, TimeProvider.System);
+        await using var connection = new DefaultConnectionContext();
+        using var memory = new ConnectionMemory(clients, connection);
+        var call = Open(NewMiddleware(TestMethods.AddAll), TestMethods.Chat, OriginWith(memory));
+        call.SendOnly(new byte[100]);
+        await call.ReceiveAsync(TextOf);
+
+        call.ChargeAtLeast(1);
+        clients.HeldBytes.Should().Be(LocalExchange.CopiesOfAnswer * 100);
+        call.ChargeAtLeast(1000);
+        clients.HeldBytes.Should().Be(1000);
+        await call.DisposeAsync();
+        clients.HeldBytes.Should().Be(0);
+    }
+
+    /// <summary>A piece of a snapshot has 32 KiB and a few fields. Other clients' load must not end a backup.</summary>
+    [Fact]
+    public async Task PieceOfASnapshot_WhileOthersUseUpTheMemory_IsReceived()
+    {
+        const int PieceBytes = (32 << 10) + 16;
+        var clients = new ClientMemory(10 * LargeBytes, TimeProvider.System);
+        await using var connection = new DefaultConnectionContext();
+        using var other = new ConnectionMemory(clients, connection);
+        using var memory = new ConnectionMemory(clients, connection);
+        other.Add(clients.BytesMax);
+        await using var call = Open(NewMiddleware(TestMethods.AddAll), TestMethods.Chat, OriginWith(memory));
+        call.SendOnly(new byte[PieceBytes]);
+
+        (await call.ReceiveAsync(TextOf)).Should().HaveLength(PieceBytes);
     }
 
     [Fact]

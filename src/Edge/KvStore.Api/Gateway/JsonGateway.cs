@@ -204,6 +204,8 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
             {
                 if (!http.Response.HasStarted)
                     BeginAnswer(http);
+                // The line and its copy in the connection's buffers wait for the client. Small events grow most.
+                call.ChargeAtLeast((long)line.Capacity + line.WrittenCount);
                 if (!await TrySendAsync(http, line).ConfigureAwait(false))
                     return;
             }
@@ -246,8 +248,10 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
         {
             // Ignored: the answers show how the call ended.
         }
-
-        call.CompleteRequests();
+        finally
+        {
+            call.CompleteRequests();
+        }
     }
 
     private static async Task EndWithErrorAsync(HttpContext http, GrpcStatus status)

@@ -11,9 +11,10 @@ internal sealed class SocketLines(WebSocket socket, CancellationToken aborted) :
 {
     /// <summary>
     /// A longer message is sent in several frames (RFC 6455, 5.4). .NET copies each frame into an array of its shared
-    /// pool, which would keep large ones where the memory budget can neither count nor free them.
+    /// pool, which would keep large ones where the memory budget can neither count nor free them. With its header of
+    /// at most 14 bytes, a frame fills an array of 64 KiB.
     /// </summary>
-    private const int FrameBytesMax = 64 << 10;
+    private const int FrameBytesMax = (64 << 10) - 14;
 
     private readonly ByteWriter _frame = new();
 
@@ -80,7 +81,7 @@ internal sealed class SocketLines(WebSocket socket, CancellationToken aborted) :
 
     public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
 
-    /// <summary>A full frame is sent only if more text follows, so that the last frame of a message is not empty.</summary>
+    /// <summary>A full frame is sent only if more text follows, so that a message's last frame has text.</summary>
     private async ValueTask AppendAsync(ReadOnlyMemory<byte> text)
     {
         while (_frame.WrittenCount + text.Length > FrameBytesMax)

@@ -19,15 +19,18 @@ namespace KvStore.Grpc.Server;
 /// </remarks>
 public sealed class LocalCall : IAsyncDisposable
 {
-    /// <summary>The length of a gRPC message's prefix: a compression flag and the message length.</summary>
-    private const int PrefixBytes = 1 + sizeof(uint);
+    /// <summary>
+    /// A stream's message up to this size, such as a piece of a snapshot, is accepted even if the clients' memory is
+    /// used up. A connection's buffer may hold as much.
+    /// </summary>
+    private const int SmallMessageBytes = 2 * AnswerChunks.Bytes;
 
     private readonly GrpcMiddleware _middleware;
     private readonly LocalExchange _exchange;
     private readonly HttpContext _context;
     private readonly GrpcCall? _outer;
     private readonly Stream _answers;
-    private readonly byte[] _prefix = new byte[PrefixBytes];
+    private readonly byte[] _prefix = new byte[RequestBody.HeadBytes];
     private Task? _handler;
 
     // What the client's connection is charged for the last message of a stream.
@@ -129,6 +132,18 @@ public sealed class LocalCall : IAsyncDisposable
     }
 
     /// <summary>
+    /// Raises the charge for a stream's last answer, if its converted form takes more memory than was expected. That
+    /// may close this or another connection.
+    /// </summary>
+    public void ChargeAtLeast(long bytes)
+    {
+        if (bytes <= _chargedBytes)
+            return;
+        _chargedTo?.Add(bytes - _chargedBytes);
+        _chargedBytes = bytes;
+    }
+
+    /// <summary>
     /// Writes the answer of a unary call, converted to the client's protocol, while its memory is still charged to the
     /// call.
     /// </summary>
@@ -152,7 +167,7 @@ public sealed class LocalCall : IAsyncDisposable
 
     private void Write(ReadOnlySpan<byte> request)
     {
-        Span<byte> prefix = stackalloc byte[PrefixBytes];
+        Span<byte> prefix = stackalloc byte[RequestBody.HeadBytes];
         BinaryPrimitives.WriteInt32BigEndian(prefix[1..], request.Length);
         _exchange.RequestBody.Write(prefix);
         _exchange.RequestBody.Write(request);
@@ -215,7 +230,7 @@ public sealed class LocalCall : IAsyncDisposable
         if (Call!.Method.Shape == RpcShape.Unary || ConnectionMemory.Of(_exchange.Origin) is not { } connection)
             return;
         var bytes = (long)length * LocalExchange.CopiesOfAnswer;
-        if (length <= AnswerChunks.Bytes)
+        if (length <= SmallMessageBytes)
         {
             connection.Add(bytes);
         }

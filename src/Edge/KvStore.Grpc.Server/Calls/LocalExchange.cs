@@ -60,7 +60,7 @@ internal sealed class LocalExchange
     // Unused: the middleware writes to the pipe.
     Stream IHttpResponseBodyFeature.Stream => Body;
 
-    /// <summary>The call that runs in a context of <see cref="NewContext"/>; null unless its handler has begun.</summary>
+    /// <summary>The call in a context of <see cref="NewContext"/>; null unless its handler has begun.</summary>
     public static GrpcCall? CallOf(HttpContext context) =>
         context.Features.Get<IHttpRequestLifetimeFeature>() as GrpcCall;
 

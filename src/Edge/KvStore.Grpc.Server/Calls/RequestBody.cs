@@ -16,7 +16,7 @@ namespace KvStore.Grpc.Server;
 internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, IRequestBodyPipeFeature
 {
     /// <summary>The length of a gRPC message's prefix: a compression flag and the message length.</summary>
-    private const int HeadBytes = 1 + sizeof(uint);
+    public const int HeadBytes = 1 + sizeof(uint);
 
     private readonly PipeReader _body = body;
     private readonly bool _isSingle = call.Method.Shape is RpcShape.Unary or RpcShape.ServerStreaming;
