@@ -1,9 +1,12 @@
+using System.Net;
+using System.Net.Sockets;
 using System.Net.WebSockets;
+using System.Text;
 using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>A member ends WebSockets and TLS connections as their specifications say.</summary>
+/// <summary>A member ends WebSockets and TLS connections as their specifications say, and lost ones quietly.</summary>
 [Trait("Tier", "e2e")]
 public sealed class ClosingTests
 {
@@ -28,6 +31,28 @@ public sealed class ClosingTests
         await socket.CloseAsync(WebSocketCloseStatus.EndpointUnavailable, null, limit.Token);
 
         socket.CloseStatus.Should().Be(WebSocketCloseStatus.EndpointUnavailable);
+    }
+
+    /// <summary>The reset races with the web server's own notice of it, so the test makes many uploads.</summary>
+    [Theory]
+    [InlineData("kv/put")]
+    [InlineData("lease/keepalive")]
+    public async Task Upload_ThatTheClientResets_LogsNoError(string path)
+    {
+        using var cluster = await ProcessCluster.StartAsync(new() { Members = 1 });
+        var member = cluster.Members[0];
+        var head = $"POST /v3/{path} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\nExpect: 100-continue\r\n\r\n";
+        for (var upload = 0; upload < 100; upload++)
+        {
+            using var client = new Socket(SocketType.Stream, ProtocolType.Tcp) { LingerState = new(true, 0) };
+            await client.ConnectAsync(IPAddress.Loopback, member.ClientPort);
+            await client.SendAsync(Encoding.ASCII.GetBytes(head));
+            // The answer "100 Continue" shows that the member has begun to read the body.
+            (await client.ReceiveAsync(new byte[100]).WaitAsync(Timeouts.Shorter)).Should().BePositive();
+        }
+
+        await member.TerminateAsync();
+        member.Process.Errors.Should().NotContain("\"level\":\"error\"");
     }
 
     [Fact]

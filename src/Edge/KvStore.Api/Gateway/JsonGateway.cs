@@ -96,7 +96,7 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
     {
         var metadata = GatewayHeaders.Metadata(http.Request.Headers);
         var timeout = GatewayHeaders.Timeout(http.Request.Headers);
-        using var values = new JsonObjectReader(body, _bodyBytesMax) { Hold = HoldFor(http) };
+        using var values = new JsonObjectReader(body, _bodyBytesMax) { Hold = HoldFor(http), Abort = http.Abort };
         // Read a non-streaming request before the call begins, so that an invalid one has no effect.
         ReadOnlyMemory<byte> request = default;
         if (!method.IsClientStreaming && await values.NextAsync(http.RequestAborted).ConfigureAwait(false) is { } json)

@@ -3,6 +3,7 @@ using System.IO.Pipelines;
 using KvStore.Grpc;
 using KvStore.Grpc.Server;
 using KvStore.Primitives;
+using Microsoft.AspNetCore.Connections;
 
 namespace KvStore.Api;
 
@@ -23,6 +24,12 @@ internal sealed class JsonObjectReader(PipeReader body, int bytesMax) : IDisposa
 
     /// <summary>Waits until there is memory for a large object. Null: no limit.</summary>
     public Func<CancellationToken, ValueTask<HeldRequest>>? Hold { get; init; }
+
+    /// <summary>
+    /// Aborts the request when its connection is reset. Kestrel would otherwise try to read the rest of the body, and
+    /// log an error.
+    /// </summary>
+    public Action? Abort { get; init; }
 
     /// <summary>A copy of the next object; null at the end of the body.</summary>
     public async ValueTask<byte[]?> NextAsync(CancellationToken cancellationToken)
@@ -78,6 +85,8 @@ internal sealed class JsonObjectReader(PipeReader body, int bytesMax) : IDisposa
         }
         catch (IOException malformed) when (!cancellationToken.IsCancellationRequested)
         {
+            if (malformed is ConnectionResetException)
+                Abort?.Invoke();
             throw new GatewayException(StatusCode.InvalidArgument, malformed.Message);
         }
     }
