@@ -9,7 +9,12 @@ bench() {
   fetch_peers
   use_release_runtime
   fresh_server "$project"
-  if [ "${1:-}" = calls ]; then build_for_tests src/Apps/KvStore.Ctl; fast_ctl; fi
+  need_native "a benchmark" publish/kvstore
+  if [ "${1:-}" = calls ]; then
+    build_for_tests src/Apps/KvStore.Ctl
+    fast_ctl
+    need_native "a benchmark" kvctl/kvctl
+  fi
   wait "$fetching" || exit 1
   case "${1:-compare}" in compare | --*) need_kubernetes; [ "$(id -u)" != 0 ] || need_volume_tools ;; esac
   export KVSTORE_ETCD_DIR="$CACHE/etcd/usr/bin" KVSTORE_H2LOAD_DIR="$CACHE/h2load"

@@ -45,6 +45,13 @@ ahead_of_time() {
   return 1
 }
 
+# Stops if a program was made in the way that needs .NET's runtime. $1 = what needs it, $2 = its path in the cache
+need_native() {
+  [ -e "$CACHE/$2.dll" ] || return 0
+  say "$1 needs native programs; .cache/*.Native.log say why there are none"
+  die "if your feed lacks the newest patch of .NET, KVSTORE_CURRENT_RUNTIME=false embeds that of your SDK"
+}
+
 # Prints the name under which the SDK builds for this machine, such as linux-x64.
 dotnet_platform() { dotnet msbuild src/Apps/KvStore.Server -p:HandOut=Native -getProperty:RuntimeIdentifier; }
 

@@ -51,7 +51,8 @@ package() {
   local -x KVSTORE_VERSION=${KVSTORE_VERSION:-}
   begin_release
   publish
-  [ ! -e "$CACHE/publish/kvstore.dll" ] && [ ! -e "$CACHE/publish/kvctl.dll" ] || die "a release needs native programs; .cache/*.Native.log say why there are none"
+  need_native "a release" publish/kvstore
+  need_native "a release" publish/kvctl
   pack >/dev/null
   rm -rf "$folder"
   cp -r "$CACHE/packages" "$folder"

@@ -39,7 +39,7 @@ public sealed class CallsComparisonTests
     }
 
     [Theory]
-    [InlineData("--only nothing", "no row's name contains 'nothing'")]
+    [InlineData("--only nothing", "no row's name contains 'nothing'; there are:*put of 1 MB*")]
     [InlineData("--keys 99", "--keys needs a whole number from 100 to 1000000, not '99'")]
     [InlineData("--keys 201 --value-bytes 1000000", "--keys times --value-bytes may be at most 200,000,000")]
     [InlineData("--tls", "unknown argument --tls; known: *--no-tls*")]

@@ -31,11 +31,15 @@ internal sealed class CallsComparison(CallsOptions options)
     /// <summary>The exit code: 1 if a row has failed.</summary>
     public Task<int> RunAsync(TextWriter output) => RunAsync(AllRows, output);
 
-    public async Task<int> RunAsync(IEnumerable<CallRow> rows, TextWriter output)
+    public async Task<int> RunAsync(IReadOnlyList<CallRow> rows, TextWriter output)
     {
         var wanted = rows.Where(row => row.Name.Contains(options.Only, StringComparison.Ordinal)).ToList();
         if (wanted.Count == 0)
-            throw new ArgumentException($"no row's name contains '{options.Only}'");
+        {
+            var names = string.Join('\n', rows.Select(static row => row.Name));
+            throw new ArgumentException($"no row's name contains '{options.Only}'; there are:\n{names}");
+        }
+
         await output.WriteLineAsync(options.Servers.Describe());
         await output.WriteLineAsync($"{CallsReport.Legend(options)}\n");
 
