@@ -13,6 +13,12 @@ namespace KvStore.Interop.Tests;
 /// <param name="cluster">The cluster that lines may refer to; null for one member in clear text.</param>
 internal sealed partial class ScriptRun(ScriptTool tool, string endpoint, string folder, ScriptCluster? cluster = null)
 {
+    /// <summary>
+    /// A random ID without its leading zeros. One of 32,768 has fewer than 13 digits, and one of 34 billion fewer
+    /// than 8.
+    /// </summary>
+    private const string HexIdPattern = "[0-9a-f]{8,16}";
+
     private static readonly string[] _formats = ["simple", "json", "fields", "table", "protobuf"];
 
     private readonly Dictionary<string, string> _captured = new(
@@ -157,13 +163,13 @@ internal sealed partial class ScriptRun(ScriptTool tool, string endpoint, string
             : text;
     }
 
-    [GeneratedRegex(@"\b[0-9a-f]{13,16}\b")]
+    [GeneratedRegex($@"\b{HexIdPattern}\b")]
     private static partial Regex HexId();
 
-    [GeneratedRegex("\"ID\"(?:: ?| : )(\\d{13,20})")]
+    [GeneratedRegex("\"ID\"(?:: ?| : )(\\d{9,20})")]
     private static partial Regex DecimalId();
 
-    [GeneratedRegex(@"/([0-9a-f]{13,16})\b")]
+    [GeneratedRegex($@"/({HexIdPattern})\b")]
     private static partial Regex OwnedKey();
 
     [GeneratedRegex("\"key\":\"([A-Za-z0-9+/]+=*)\"")]
