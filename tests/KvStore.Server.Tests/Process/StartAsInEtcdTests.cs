@@ -121,7 +121,13 @@ public sealed class StartAsInEtcdTests : IDisposable
 
         await member.TerminateAsync();
 
-        (await File.ReadAllTextAsync(file)).Should().Be(member.Process.Errors).And.Be(member.Process.Output);
+        // Each output has a queue of its own, so lines that two threads log at once may come in either order.
+        var lines = SortedLines(await File.ReadAllTextAsync(file));
+        lines.Should().ContainMatch("*ready to serve client requests*");
+        SortedLines(member.Process.Errors).Should().Equal(lines);
+        SortedLines(member.Process.Output).Should().Equal(lines);
+
+        static string[] SortedLines(string log) => [.. log.Split('\n').Order(StringComparer.Ordinal)];
     }
 
     [Fact]
