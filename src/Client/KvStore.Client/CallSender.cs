@@ -63,7 +63,7 @@ internal sealed class CallSender : IDisposable
         );
         _token = new AuthToken(this);
         Watches = new SharedStreams(this);
-        Renewals = new RenewalStreams(this);
+        Renewals = new RenewalSchedule(options.Time);
         CleanUps = new CleanUps(options);
         WritesOnce = options.WriteOncePrefix is { } prefix ? new WritesOnce(this, prefix) : null;
         foreach (var setting in options.IgnoredSettings ?? [])
@@ -90,7 +90,7 @@ internal sealed class CallSender : IDisposable
 
     public SharedStreams Watches { get; }
 
-    public RenewalStreams Renewals { get; }
+    public RenewalSchedule Renewals { get; }
 
     public CleanUps CleanUps { get; }
 

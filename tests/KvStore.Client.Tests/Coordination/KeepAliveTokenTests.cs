@@ -80,17 +80,6 @@ public sealed class KeepAliveTokenTests
         (await session.Ended, _tokens).Should().Be((SessionEnd.Closed, 2));
     }
 
-    [Fact]
-    public async Task SessionRenewal_TokenRefusedOnAKeptStream_IsSentAgainWithAnother()
-    {
-        await using var member = await StartAsync();
-        using var client = Client(member);
-        await client.Lease.TryRenewSessionAsync(Lease, Limits.Patient());
-        _oldestValidToken = 2;
-        (await client.Lease.TryRenewSessionAsync(Lease, Limits.Patient()))!.TTL.Should().Be(1);
-        _tokens.Should().Be(2);
-    }
-
     private static KvClient Client(ScriptedMember member) =>
         new(
             new KvClientOptions

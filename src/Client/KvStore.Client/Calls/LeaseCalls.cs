@@ -105,7 +105,7 @@ public sealed class LeaseCalls : ILeaseCalls
             {
                 try
                 {
-                    if (await TryRenewAsync(RenewOnNewStreamAsync, limit.Token).ConfigureAwait(false) is { } answer)
+                    if (await TryRenewAsync(id, limit.Token).ConfigureAwait(false) is { } answer)
                         return answer.TTL > 0 ? answer : throw new GrpcException(StatusCode.NotFound, NotFound);
                 }
                 catch (GrpcException refused) when (refused.NeverSent || _sender.MayTryNext(refused, ref refusals))
@@ -122,12 +122,6 @@ public sealed class LeaseCalls : ILeaseCalls
             )
         {
             throw _sender.Reachability.TimedOut(last: null, neverSent: false);
-        }
-
-        async Task<LeaseKeepAliveResponse?> RenewOnNewStreamAsync(string? token)
-        {
-            using var stream = Open(token, limit.Token);
-            return await RenewAsync(stream, id, limit.Token).ConfigureAwait(false);
         }
     }
 
@@ -254,34 +248,23 @@ public sealed class LeaseCalls : ILeaseCalls
     }
 
     /// <summary>
-    /// Renews a session's lease once, on the stream of another session's recent renewal if there is one. Null: try
-    /// again.
+    /// Renews a lease once, on a new stream, so that no stream stays open between renewals. Null: try again.
     /// </summary>
-    internal async Task<LeaseKeepAliveResponse?> TryRenewSessionAsync(long id, CancellationToken cancellationToken)
+    internal async Task<LeaseKeepAliveResponse?> TryRenewAsync(long id, CancellationToken cancellationToken)
     {
         var token = await _sender.Token.CurrentAsync(cancellationToken).ConfigureAwait(false);
-        if (_sender.Renewals.TryTake(token) is { } idle)
+        try
         {
-            try
-            {
-                if (
-                    await RenewAndKeepAsync(idle, isNew: false, id, cancellationToken).ConfigureAwait(false) is
-                    { } answer
-                )
-                    return answer;
-            }
-            catch (GrpcException)
-            {
-                // The stream may have ended while it was idle, so only a new stream's failure counts.
-            }
+            using var stream = Open(token, cancellationToken);
+            return await RenewAsync(stream, id, cancellationToken).ConfigureAwait(false);
         }
-
-        return await TryRenewAsync(RenewOnNewStreamAsync, cancellationToken).ConfigureAwait(false);
-
-        Task<LeaseKeepAliveResponse?> RenewOnNewStreamAsync(string? current)
+        catch (GrpcException refused) when (_sender.Token.MayRetryAfter(refused.Message, token))
         {
-            var stream = new RenewalStream(Open(current, CancellationToken.None), current);
-            return RenewAndKeepAsync(stream, isNew: true, id, cancellationToken);
+            using var stream = Open(
+                await _sender.Token.RenewAsync(token, cancellationToken).ConfigureAwait(false),
+                cancellationToken
+            );
+            return await RenewAsync(stream, id, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -334,47 +317,6 @@ public sealed class LeaseCalls : ILeaseCalls
             {
                 // Retry with a new ID, because a revocation of the old ID may still be in flight.
             }
-        }
-    }
-
-    /// <summary>Renews with the current auth token, and once more with a new token if that one is refused.</summary>
-    private async Task<LeaseKeepAliveResponse?> TryRenewAsync(
-        Func<string?, Task<LeaseKeepAliveResponse?>> renew,
-        CancellationToken cancellationToken
-    )
-    {
-        var token = await _sender.Token.CurrentAsync(cancellationToken).ConfigureAwait(false);
-        try
-        {
-            return await renew(token).ConfigureAwait(false);
-        }
-        catch (GrpcException refused) when (_sender.Token.MayRetryAfter(refused.Message, token))
-        {
-            token = await _sender.Token.RenewAsync(token, cancellationToken).ConfigureAwait(false);
-            return await renew(token).ConfigureAwait(false);
-        }
-    }
-
-    /// <summary>Closes the stream unless it answers, so that no other renewal can get a late answer.</summary>
-    private async Task<LeaseKeepAliveResponse?> RenewAndKeepAsync(
-        RenewalStream stream,
-        bool isNew,
-        long id,
-        CancellationToken cancellationToken
-    )
-    {
-        LeaseKeepAliveResponse? answer = null;
-        try
-        {
-            answer = await RenewAsync(stream.Call, id, cancellationToken).ConfigureAwait(false);
-            return answer;
-        }
-        finally
-        {
-            if (answer is null)
-                stream.Call.Dispose();
-            else
-                _sender.Renewals.Keep(stream, isNew);
         }
     }
 

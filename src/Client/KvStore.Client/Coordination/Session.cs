@@ -7,7 +7,7 @@ namespace KvStore.Client;
 
 /// <summary>
 /// A lease that is renewed while the session is open. When its owner fails, the keys with this lease are deleted. The
-/// session renews the lease in the background, after each third of its time to live, at any available member.
+/// session renews the lease in the background, within each third of its time to live, at any available member.
 /// Thread-safe.
 /// </summary>
 /// <remarks>
@@ -229,7 +229,7 @@ public sealed class Session : IKvSession
         var time = _client.Options.Time;
         var timeToLive = TimeToLive;
         var roundTrip = time.GetElapsedTime(sentAt);
-        var wait = timeToLive / 3 - roundTrip is { Ticks: > 0 } first ? first : TimeSpan.Zero;
+        var wait = _client.Sender.Renewals.PauseBefore(timeToLive / 3 - roundTrip);
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(_closing.Token, _client.Sender.Disposed);
         var sweep = Task.CompletedTask;
         while (true)
@@ -261,7 +261,7 @@ public sealed class Session : IKvSession
             timeToLive = TimeSpan.FromSeconds(renewed);
             sentAt = sendingAt;
             roundTrip = time.GetElapsedTime(sendingAt);
-            wait = timeToLive / 3;
+            wait = _client.Sender.Renewals.PauseBefore(timeToLive / 3);
             if (sweep.IsCompleted)
                 sweep = DeleteRestoredKeysAsync();
         }
@@ -321,7 +321,7 @@ public sealed class Session : IKvSession
         using var attempt = CancellationTokenSource.CreateLinkedTokenSource(timer.Token, stop);
         try
         {
-            return (await _client.Lease.TryRenewSessionAsync(Lease.Value, attempt.Token).ConfigureAwait(false))?.TTL;
+            return (await _client.Lease.TryRenewAsync(Lease.Value, attempt.Token).ConfigureAwait(false))?.TTL;
         }
         catch (Exception failed) when (failed is GrpcException or OperationCanceledException or ObjectDisposedException)
         {
