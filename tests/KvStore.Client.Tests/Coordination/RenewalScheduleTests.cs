@@ -7,32 +7,44 @@ namespace KvStore.Client.Tests;
 /// <summary>Tests when sessions renew. The client's clock moves only on request.</summary>
 public sealed class RenewalScheduleTests
 {
-    private const int TimeToLiveSeconds = 10;
+    private const int TimeToLiveSeconds = 9;
 
     private readonly RecordingFakeTime _time = new();
     private int _renewals;
 
     [Theory]
     [InlineData(0, 5_000, 5_000)]
-    [InlineData(0, 3_333, 3_250)]
     [InlineData(100, 5_000, 4_900)]
-    [InlineData(249, 5_000, 4_751)]
-    [InlineData(250, 5_000, 5_000)]
-    [InlineData(166, 333, 84)]
-    [InlineData(100, 100, 0)]
-    [InlineData(1_000, -400, 0)]
-    public void PauseBefore_ADueTime_EndsAtTheLastTickUpToIt(int ageMillis, int dueInMillis, int pauseMillis)
+    [InlineData(250, 5_000, 4_750)]
+    [InlineData(251, 5_000, 5_000)]
+    [InlineData(0, 4_999, 4_999)]
+    [InlineData(4_917, 333, 83)]
+    [InlineData(5_100, 100, 0)]
+    [InlineData(6_000, -400, 0)]
+    public void Plan_AfterARenewalAtFiveSeconds_JoinsItOnlyIfDueJustAfter(int nowMillis, int dueMillis, int pauseMillis)
     {
         var schedule = new RenewalSchedule(_time);
-        _time.Advance(TimeSpan.FromMilliseconds(ageMillis));
+        schedule.Plan(TimeSpan.FromSeconds(5)).Should().Be(TimeSpan.FromSeconds(5));
+        _time.Advance(TimeSpan.FromMilliseconds(nowMillis));
 
-        var pause = schedule.PauseBefore(TimeSpan.FromMilliseconds(dueInMillis));
+        var pause = schedule.Plan(TimeSpan.FromMilliseconds(dueMillis));
 
         pause.Should().Be(TimeSpan.FromMilliseconds(pauseMillis));
     }
 
     [Fact]
-    public async Task Sessions_OpenedWithinOneTick_RenewTogether()
+    public void Plan_ManyRenewalsDueInTurn_MakesBatchesOfSixteen()
+    {
+        var schedule = new RenewalSchedule(_time);
+
+        var pauses = Enumerable.Range(5_000, 40).Select(millis => schedule.Plan(TimeSpan.FromMilliseconds(millis)));
+
+        var batches = pauses.CountBy(pause => (int)pause.TotalMilliseconds).Select(batch => (batch.Key, batch.Value));
+        batches.ToList().Should().Equal((5_000, 16), (5_016, 16), (5_032, 8));
+    }
+
+    [Fact]
+    public async Task Sessions_DueShortlyAfterEachOther_RenewTogether()
     {
         await using var member = await ScriptedMember.StartAsync(Script);
         var options = new KvClientOptions
@@ -48,13 +60,17 @@ public sealed class RenewalScheduleTests
         _time.Advance(TimeSpan.FromMilliseconds(100));
         await client.OpenSessionAsync(TimeSpan.FromSeconds(TimeToLiveSeconds));
         await UntilPausesAsync(2);
-        PauseMillis().Should().Equal(3_250, 3_150);
+        PauseMillis().Should().Equal(3_000, 2_900);
 
-        _time.Advance(TimeSpan.FromMilliseconds(3_150));
+        _time.Advance(TimeSpan.FromMilliseconds(2_900));
         await UntilPausesAsync(4);
-
         Volatile.Read(ref _renewals).Should().Be(2);
-        PauseMillis().Should().Equal(3_250, 3_150, 3_250, 3_250);
+
+        // A third session joins the batch of the renewals that follow.
+        _time.Advance(TimeSpan.FromMilliseconds(200));
+        await client.OpenSessionAsync(TimeSpan.FromSeconds(TimeToLiveSeconds));
+        await UntilPausesAsync(5);
+        PauseMillis().Should().Equal(3_000, 2_900, 3_000, 3_000, 2_800);
     }
 
     private Task UntilPausesAsync(int count) => Until.TrueAsync(() => PauseMillis().Count() >= count);
@@ -62,7 +78,7 @@ public sealed class RenewalScheduleTests
     /// <summary>The pauses between renewals, which last about a third of the time to live.</summary>
     private IEnumerable<double> PauseMillis() =>
         _time
-            .Timers.Where(timer => timer is { IsDelay: true, DueTime.TotalSeconds: > 3 and < 4 })
+            .Timers.Where(timer => timer is { IsDelay: true, DueTime.TotalSeconds: > 2 and <= 3 })
             .Select(timer => timer.DueTime.TotalMilliseconds);
 
     private void Script(ServerServiceDefinition.Builder service) =>

@@ -386,9 +386,7 @@ public sealed class LeaseCalls : ILeaseCalls
         try
         {
             await stream.WriteAsync(new LeaseKeepAliveRequest { ID = id }, cancellationToken).ConfigureAwait(false);
-            var hasAnswer = await stream.MoveNextAsync(cancellationToken).ConfigureAwait(false);
-            // Sessions share streams, so an answer for another lease must never count as a renewal.
-            return hasAnswer && stream.Current.ID == id ? stream.Current : null;
+            return await stream.MoveNextAsync(cancellationToken).ConfigureAwait(false) ? stream.Current : null;
         }
         catch (GrpcException failed) when (failed.MayResume())
         {

@@ -7,7 +7,7 @@ namespace KvStore.Client;
 
 /// <summary>
 /// A lease that is renewed while the session is open. When its owner fails, the keys with this lease are deleted. The
-/// session renews the lease in the background, within each third of its time to live, at any available member.
+/// session renews the lease in the background, after each third of its time to live, at any available member.
 /// Thread-safe.
 /// </summary>
 /// <remarks>
@@ -229,7 +229,7 @@ public sealed class Session : IKvSession
         var time = _client.Options.Time;
         var timeToLive = TimeToLive;
         var roundTrip = time.GetElapsedTime(sentAt);
-        var wait = _client.Sender.Renewals.PauseBefore(timeToLive / 3 - roundTrip);
+        var wait = _client.Sender.Renewals.Plan(timeToLive / 3 - roundTrip);
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(_closing.Token, _client.Sender.Disposed);
         var sweep = Task.CompletedTask;
         while (true)
@@ -261,7 +261,7 @@ public sealed class Session : IKvSession
             timeToLive = TimeSpan.FromSeconds(renewed);
             sentAt = sendingAt;
             roundTrip = time.GetElapsedTime(sendingAt);
-            wait = _client.Sender.Renewals.PauseBefore(timeToLive / 3);
+            wait = _client.Sender.Renewals.Plan(timeToLive / 3);
             if (sweep.IsCompleted)
                 sweep = DeleteRestoredKeysAsync();
         }
