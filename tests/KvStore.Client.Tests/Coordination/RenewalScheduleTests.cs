@@ -15,11 +15,12 @@ public sealed class RenewalScheduleTests
     [Theory]
     [InlineData(0, 5_000, 5_000)]
     [InlineData(100, 5_000, 4_900)]
-    [InlineData(250, 5_000, 4_750)]
-    [InlineData(251, 5_000, 5_000)]
+    [InlineData(249, 5_000, 4_751)]
+    [InlineData(250, 5_000, 5_000)]
+    [InlineData(0, 37_000, 37_000)]
     [InlineData(0, 4_999, 4_999)]
-    [InlineData(4_917, 333, 83)]
-    [InlineData(5_100, 100, 0)]
+    [InlineData(4_916, 333, 84)]
+    [InlineData(5_100, 100, 100)]
     [InlineData(6_000, -400, 0)]
     public void Plan_AfterARenewalAtFiveSeconds_JoinsItOnlyIfDueJustAfter(int nowMillis, int dueMillis, int pauseMillis)
     {
@@ -41,6 +42,17 @@ public sealed class RenewalScheduleTests
 
         var batches = pauses.CountBy(pause => (int)pause.TotalMilliseconds).Select(batch => (batch.Key, batch.Value));
         batches.ToList().Should().Equal((5_000, 16), (5_016, 16), (5_032, 8));
+    }
+
+    [Fact]
+    public void Plan_SessionsOfDifferentLengthsInTurn_StillMakesBatches()
+    {
+        var schedule = new RenewalSchedule(_time);
+        int[] dueMillis = [5_000, 20_000, 1_000, 5_100, 20_100, 1_100];
+
+        var pauses = dueMillis.Select(millis => schedule.Plan(TimeSpan.FromMilliseconds(millis)).TotalMilliseconds);
+
+        pauses.ToList().Should().Equal(5_000, 20_000, 1_000, 5_000, 20_000, 1_000);
     }
 
     [Fact]
