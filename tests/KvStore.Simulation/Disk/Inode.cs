@@ -68,7 +68,8 @@ internal sealed class Inode : DiskNode
     /// <summary>Repairs the flipped bits that have not been overwritten since.</summary>
     public void MendRot()
     {
-        foreach (var (offset, was, now) in _rot)
+        // One byte may have rotted twice, so the last flip is undone first.
+        foreach (var (offset, was, now) in Enumerable.Reverse(_rot))
         {
             if (offset < _length && _cached[offset] == now)
                 _cached[offset] = was;
