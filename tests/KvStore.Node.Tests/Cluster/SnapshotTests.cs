@@ -85,18 +85,17 @@ public sealed class SnapshotTests
 
     /// <summary>
     /// C15: a leader with a CORRUPT alarm sends no snapshot. Member ID 0 means that the alarm names no member.
+    /// <see cref="UnfitLeaderTests"/> has the leader that it names.
     /// </summary>
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public void Leader_WhoseDataMayBeWrong_SendsNone(bool isNamed)
+    [Fact]
+    public void Leader_WhoseDataMayBeWrong_SendsNone()
     {
         var cluster = TestCluster.Found(3, seed: 1, ShortLog);
         var (leader, late) = LeaveOneBehind(cluster);
         var alarm = new Protocol.Etcd.AlarmRequest
         {
             Action = Protocol.Etcd.AlarmRequest.Types.AlarmAction.Activate,
-            MemberID = isNamed ? leader.Id.Value : 0,
+            MemberID = 0,
             Alarm = Protocol.Etcd.AlarmType.Corrupt,
         };
         cluster.AwaitOk(leader, leader.Propose(StateMachine.CommandKind.Alarm, alarm.ToByteArray()));

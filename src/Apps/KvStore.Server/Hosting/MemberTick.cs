@@ -1,4 +1,3 @@
-using KvStore.Api;
 using KvStore.Node;
 using KvStore.Platform.Linux;
 using KvStore.Primitives;
@@ -20,7 +19,6 @@ internal sealed class MemberTick(
     private readonly StallLog _stalls = new(parts.Logger);
     private readonly LateHeartbeatLog _lateHeartbeats = new(parts.Logger, parts.Options.HeartbeatInterval);
     private readonly CatchUpLog _catchUps = new(parts.Logger);
-    private readonly CorruptLeader _corruptLeader = new(member.Node, member.Services.Calls);
     private readonly PeakSizeFile _peakSize = new(parts, member.Node, member.Services.Size.PeakBytes);
 
     public void Run(Instant now)
@@ -35,7 +33,6 @@ internal sealed class MemberTick(
         _stalls.OnTick(now, node.Stall);
         _lateHeartbeats.OnTick(now, node.Status.Counters);
         _catchUps.OnTick(now, node.Status.CatchUpReports);
-        _corruptLeader.OnTick();
         parts.Memory.OnTick(now, services, peers.Network, node.Status);
         services.Size.Observe();
         _peakSize.OnTick(services.Size.PeakBytes);

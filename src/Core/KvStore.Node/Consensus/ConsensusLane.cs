@@ -81,7 +81,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         _changes = new MembershipQueue(options, raft, _self, this);
         _rolls = new RollCalls(options, raft, _self, _replies);
         _transfer = new LeadershipTransfer(options, raft, _self);
-        _preferred = new PreferredLeader(options, raft, platform.Network, store, _agreements);
+        _preferred = new PreferredLeader(options, raft, platform.Network, store, _agreements, platform.Damage);
         _retention = new LogRetention(options, raft, _self, store, outboxes.Log);
         _publisher = new MemberPublisher(options, _self, store, platform.Damage, raft.LastIndex);
         _suspension = platform.Files.Exists(options.DiffersMarker) ? Suspension.ForOtherData : null;
@@ -407,7 +407,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         ProposeOwnAttributes();
         _status.OnTick(_raft);
         _status.CatchUps = _catchUps.Tick(now, _status.Peers);
-        _preferred.Tick(now, _status.Peers, IsOutvoted);
+        _preferred.Tick(now, _status.Peers, _status.CatchUps, IsOutvoted);
         ReleaseHeld();
     }
 

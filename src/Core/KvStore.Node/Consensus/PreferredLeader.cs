@@ -1,3 +1,4 @@
+using System.Linq;
 using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Raft;
@@ -6,22 +7,23 @@ namespace KvStore.Node;
 
 /// <summary>
 /// Transfers the leadership to the healthy voter with the highest priority, if that is above this member's (ADR 0071).
-/// It is slow to act, because each change of leader pauses writes briefly and extends all leases. But an outvoted
-/// leader sends no snapshots (DAMAGE-8), so it ranks below every priority, and acts soon. Owned by the Consensus lane,
-/// which calls it at each tick, in every role.
+/// It is slow to act, because each change of leader pauses writes briefly and extends all leases. But a leader that is
+/// <i>unfit</i> sends no snapshots, so it ranks below every priority, and acts soon. Owned by the Consensus lane, which
+/// calls it at each tick, in every role.
 /// </summary>
 internal sealed class PreferredLeader(
     NodeOptions options,
     RaftCore raft,
     IPeerNetwork network,
     PublishedStore store,
-    PeerAgreements agreements
+    PeerAgreements agreements,
+    KnownDamage damage
 )
 {
     /// <summary>The successor must have been healthy for this many election timeouts in a row.</summary>
     private const int HealthyTimeouts = 10;
 
-    private const int HealthyTimeoutsIfOutvoted = 1;
+    private const int HealthyTimeoutsIfUnfit = 1;
 
     /// <summary>The backoff after a failed transfer doubles at most this many times, to about ten minutes.</summary>
     private const int BackoffDoublingsMax = 6;
@@ -64,7 +66,7 @@ internal sealed class PreferredLeader(
         }
     }
 
-    public void Tick(Instant now, IReadOnlyList<PeerStatus> peers, bool isOutvoted)
+    public void Tick(Instant now, IReadOnlyList<PeerStatus> peers, IReadOnlyList<CatchUp> catchUps, bool isOutvoted)
     {
         if (now >= _committed.At)
             _committed = (_committed.Next, raft.CommitIndex, now + (options.ElectionTimeout / 2));
@@ -72,19 +74,25 @@ internal sealed class PreferredLeader(
             OnLeadershipLost(now);
         _passedOver.Remove(raft.Leader);
         var mayTransfer = raft.Role == RaftRole.Leader && !raft.IsTransferring;
-        var seeksSuccessor = mayTransfer && (isOutvoted || !raft.Membership.IsJoint);
-        var best = seeksSuccessor ? Best(peers, isOutvoted, now) : MemberId.None;
+        var isUnfit = mayTransfer && (isOutvoted || store.Applied.IsNamedCorrupt(raft.Leader) || BlocksAny(catchUps));
+        var seeksSuccessor = isUnfit || (mayTransfer && !raft.Membership.IsJoint);
+        var ownPriority = isUnfit ? int.MinValue : options.Priority;
+        var best = seeksSuccessor ? Best(peers, ownPriority, isOutvoted, now) : MemberId.None;
         if (best != _candidate.Member)
             _candidate = (best, now);
-        var timeouts = isOutvoted ? HealthyTimeoutsIfOutvoted : HealthyTimeouts;
+        var timeouts = isUnfit ? HealthyTimeoutsIfUnfit : HealthyTimeouts;
         var healthyTimeMin = options.ElectionTimeout * (timeouts << Math.Min(_attempts, BackoffDoublingsMax));
         var hasBeenHealthy = !best.IsNone && now - _candidate.Since >= healthyTimeMin;
-        if (hasBeenHealthy && (isOutvoted || !IsHeld(now)) && raft.TransferLeadership(best))
+        if (hasBeenHealthy && (isUnfit || !IsHeld(now)) && raft.TransferLeadership(best))
         {
             _attempts++;
             _lastAttempt = (best, now);
         }
     }
+
+    /// <summary>All members may be damaged, so a damaged leader stays until some member needs its snapshot.</summary>
+    private bool BlocksAny(IReadOnlyList<CatchUp> catchUps) =>
+        damage.Cause is not null && catchUps.Any(static report => report.Problem == CatchUpProblem.LeaderDamaged);
 
     /// <summary>Counts the last transfer as failed, until its target is seen as the leader.</summary>
     private void OnLeadershipLost(Instant now)
@@ -120,10 +128,10 @@ internal sealed class PreferredLeader(
     /// The healthy voter with the highest priority above this member's, or none. In a tie the current candidate wins,
     /// so that it keeps its healthy time.
     /// </summary>
-    private MemberId Best(IReadOnlyList<PeerStatus> peers, bool isOutvoted, Instant now)
+    private MemberId Best(IReadOnlyList<PeerStatus> peers, int ownPriority, bool isOutvoted, Instant now)
     {
         var best = MemberId.None;
-        var highest = isOutvoted ? int.MinValue : options.Priority;
+        var highest = ownPriority;
         foreach (var peer in peers)
         {
             if (isOutvoted && agreements.With(peer.Member) == Agreement.Agrees)
