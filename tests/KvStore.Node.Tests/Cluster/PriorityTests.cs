@@ -102,6 +102,29 @@ public sealed class PriorityTests
         cluster.Leader().Should().BeSameAs(preferred);
     }
 
+    [Fact]
+    public void UnfitLeader_PassesOverAMemberOnlyForTheFirstPause()
+    {
+        int[] priorities = [9, 2, 0, 0, 0];
+        var cluster = Found(seed: 4, TimeSpan.FromSeconds(5), priorities);
+        var preferred = cluster.Members[0];
+        var leader = cluster.Members[1];
+        foreach (var other in cluster.Members.Skip(2))
+        {
+            cluster.Network.Cut(preferred.Id, other.Id);
+            cluster.Network.Cut(other.Id, preferred.Id);
+        }
+
+        cluster.Run(110 * _second);
+        cluster.Network.Heal();
+        var outvoted = new DigestVerdict(new LogIndex(10), Differs: true) { Outvotes = true };
+        leader.Node!.Agreements.Record(preferred.Id, outvoted, []);
+        var term = leader.Status.Term;
+        cluster.Until(() => leader.Status.Term > term, "a transfer");
+
+        cluster.Leader().Should().BeSameAs(preferred);
+    }
+
     /// <summary>
     /// Only the member with priority 0 has the last committed entry, so no other survivor can win the election.
     /// </summary>

@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using KvStore.Primitives;
 using KvStore.Protocol.Etcd;
+using KvStore.Raft;
 using KvStore.StateMachine;
 using static KvStore.Node.Tests.DamageScene;
 
@@ -20,14 +21,14 @@ public sealed class UnfitLeaderTests
     );
 
     private readonly TestMember _leader;
-    private readonly TestMember _sound;
+    private readonly TestMember _other;
     private readonly TestMember _late;
 
     public UnfitLeaderTests()
     {
         _leader = Cluster.Leader();
         var others = Cluster.Members.Where(member => member != _leader).ToList();
-        _sound = others[0];
+        _other = others[0];
         _late = others[1];
     }
 
@@ -37,24 +38,51 @@ public sealed class UnfitLeaderTests
     public void DamagedLeader_HandsOver_WhenAMemberNeedsItsSnapshot()
     {
         LetOneFallBehind();
-        DamageLeader();
+        Damage(_leader);
 
         _late.Start();
         Cluster.Until(() => Count(_late, TraceKind.SnapshotInstalled) > 0, "a snapshot");
 
-        _sound.Status.IsLeader.Should().BeTrue();
+        _other.Status.IsLeader.Should().BeTrue();
     }
 
     [Fact]
     public void DamagedLeader_Stays_WhileNoMemberNeedsItsSnapshot()
     {
         var term = _leader.Status.Term;
-        DamageLeader();
+        Damage(_leader);
 
         Cluster.Run(30 * _scene.Options.ElectionTimeout);
 
         _leader.Status.IsLeader.Should().BeTrue();
         _leader.Status.Term.Should().Be(term);
+    }
+
+    [Fact]
+    public void DamagedLeader_Stays_IfItsOnlySuccessorIsDamagedToo()
+    {
+        var term = _leader.Status.Term;
+        LetOneFallBehind();
+        Damage(_leader);
+        Damage(_other);
+
+        _late.Start();
+        Cluster.Run(30 * _scene.Options.ElectionTimeout);
+
+        _leader.Status.Term.Should().Be(term);
+    }
+
+    [Fact]
+    public void Leader_ThatTheAlarmCorruptNames_HandsOverEvenToASlowVoter()
+    {
+        _late.Kill();
+        Damage(_other);
+        Cluster.Until(() => HealthOf(_other) == MemberHealth.Slow, "a slow voter");
+
+        RaiseCorrupt(_leader.Id);
+        Cluster.Run(3 * _scene.Options.ElectionTimeout);
+
+        _other.Status.IsLeader.Should().BeTrue();
     }
 
     [Fact]
@@ -67,7 +95,7 @@ public sealed class UnfitLeaderTests
         Cluster.Until(() => Count(_late, TraceKind.SnapshotInstalled) > 0, "a snapshot");
 
         Count(_leader, TraceKind.SnapshotSendStarted).Should().Be(0);
-        _sound.Status.IsLeader.Should().BeTrue();
+        _other.Status.IsLeader.Should().BeTrue();
     }
 
     [Fact]
@@ -82,17 +110,20 @@ public sealed class UnfitLeaderTests
         _leader.Status.Term.Should().Be(term);
     }
 
+    private MemberHealth HealthOf(TestMember member) =>
+        _leader.Status.Peers.Single(peer => peer.Member == member.Id).Health;
+
     private void LetOneFallBehind()
     {
         _late.Kill();
         _scene.Write("later", count: 300);
     }
 
-    private void DamageLeader()
+    private void Damage(TestMember member)
     {
-        DamageValue(_leader, key: 7);
-        _leader.KnownDamage.AskForPass();
-        Cluster.Until(() => _leader.KnownDamage.IsConfirmed, "confirmed damage");
+        DamageValue(member, key: 7);
+        member.KnownDamage.AskForPass();
+        Cluster.Until(() => member.KnownDamage.IsConfirmed, "confirmed damage");
     }
 
     private void RaiseCorrupt(MemberId named)

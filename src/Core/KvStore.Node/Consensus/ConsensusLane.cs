@@ -41,6 +41,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     private readonly StatusPublisher _status;
     private readonly Vitals _vitals;
     private readonly PeerAgreements _agreements;
+    private readonly KnownDamage _damage;
     private readonly RenewalProbes _probes;
     private readonly CatchUpReports _catchUps;
     private readonly HashSet<MemberId> _unreachable = [];
@@ -72,6 +73,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         _status = status;
         _vitals = vitals;
         _agreements = platform.Agreements;
+        _damage = platform.Damage;
         _probes = new RenewalProbes(options, raft);
         _catchUps = new CatchUpReports(options, raft, sender, store);
         _dates = new CommandDates(platform.Changes);
@@ -81,9 +83,9 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         _changes = new MembershipQueue(options, raft, _self, this);
         _rolls = new RollCalls(options, raft, _self, _replies);
         _transfer = new LeadershipTransfer(options, raft, _self);
-        _preferred = new PreferredLeader(options, raft, platform.Network, store, _agreements, platform.Damage);
+        _preferred = new PreferredLeader(options, raft, platform.Network, store, _agreements, _damage);
         _retention = new LogRetention(options, raft, _self, store, outboxes.Log);
-        _publisher = new MemberPublisher(options, _self, store, platform.Damage, raft.LastIndex);
+        _publisher = new MemberPublisher(options, _self, store, _damage, raft.LastIndex);
         _suspension = platform.Files.Exists(options.DiffersMarker) ? Suspension.ForOtherData : null;
     }
 
@@ -419,7 +421,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
             : _suspension ?? (_vitals.LacksDisk ? Suspension.ForDisk : null);
         _raft.Health = _status.Suspension is null ? _vitals.Health : MemberHealth.Sick;
         // No leader hands over to a slow member by choice. But it can be elected, as it must if its log is the longest.
-        if (_raft.Health == MemberHealth.Healthy && IsOutvoted)
+        if (_raft.Health == MemberHealth.Healthy && (IsOutvoted || _damage.IsConfirmed))
             _raft.Health = MemberHealth.Slow;
         _raft.TakesNoEntries = _status.Suspension is { TakesEntries: false };
     }

@@ -36,7 +36,7 @@ internal sealed class PreferredLeader(
 
     // The members to which a transfer has cost this member the leadership, and that it has not seen leading since. Such
     // a member may reach only this one, and no majority.
-    private readonly Dictionary<MemberId, (int Failures, Instant NotBefore)> _passedOver = [];
+    private readonly Dictionary<MemberId, (int Failures, Instant Since)> _passedOver = [];
 
     private (MemberId Member, Instant Since) _candidate;
 
@@ -76,8 +76,7 @@ internal sealed class PreferredLeader(
         var mayTransfer = raft.Role == RaftRole.Leader && !raft.IsTransferring;
         var isUnfit = mayTransfer && (isOutvoted || store.Applied.IsNamedCorrupt(raft.Leader) || BlocksAny(catchUps));
         var seeksSuccessor = isUnfit || (mayTransfer && !raft.Membership.IsJoint);
-        var ownPriority = isUnfit ? int.MinValue : options.Priority;
-        var best = seeksSuccessor ? Best(peers, ownPriority, isOutvoted, now) : MemberId.None;
+        var best = seeksSuccessor ? Best(peers, isUnfit, isOutvoted, now) : MemberId.None;
         if (best != _candidate.Member)
             _candidate = (best, now);
         var timeouts = isUnfit ? HealthyTimeoutsIfUnfit : HealthyTimeouts;
@@ -102,9 +101,17 @@ internal sealed class PreferredLeader(
         if (now - _lastAttempt.At > 2 * options.ElectionTimeout)
             return;
         var failures = _passedOver.GetValueOrDefault(_lastAttempt.To).Failures;
-        var firstBackoff = options.TransferHold / 5;
-        var backoff = firstBackoff * (1 << (2 * failures));
-        _passedOver[_lastAttempt.To] = (Math.Min(failures + 1, BackoffStepsMax), now + backoff);
+        _passedOver[_lastAttempt.To] = (failures + 1, now);
+    }
+
+    /// <summary>An unfit leader keeps to the first pause, because it may have no other successor.</summary>
+    private bool IsPassedOver(MemberId member, bool isUnfit, Instant now)
+    {
+        if (!_passedOver.TryGetValue(member, out var passed))
+            return false;
+        var firstPause = options.TransferHold / 5;
+        var steps = isUnfit ? 0 : Math.Min(passed.Failures - 1, BackoffStepsMax);
+        return now - passed.Since < firstPause * (1 << (2 * steps));
     }
 
     private static Term TermOfTransfer(in RaftMessage message)
@@ -128,10 +135,10 @@ internal sealed class PreferredLeader(
     /// The healthy voter with the highest priority above this member's, or none. In a tie the current candidate wins,
     /// so that it keeps its healthy time.
     /// </summary>
-    private MemberId Best(IReadOnlyList<PeerStatus> peers, int ownPriority, bool isOutvoted, Instant now)
+    private MemberId Best(IReadOnlyList<PeerStatus> peers, bool isUnfit, bool isOutvoted, Instant now)
     {
         var best = MemberId.None;
-        var highest = ownPriority;
+        var highest = isUnfit ? int.MinValue : options.Priority;
         foreach (var peer in peers)
         {
             if (isOutvoted && agreements.With(peer.Member) == Agreement.Agrees)
@@ -139,8 +146,7 @@ internal sealed class PreferredLeader(
             var priority = network.PriorityOf(peer.Member);
             var isCandidateInTie = priority == highest && !best.IsNone && peer.Member == _candidate.Member;
             var isBetter = priority > highest || isCandidateInTie;
-            var isPassedOver = _passedOver.TryGetValue(peer.Member, out var backoff) && now < backoff.NotBefore;
-            if (peer.Member != raft.Leader && isBetter && !isPassedOver && IsHealthy(peer))
+            if (peer.Member != raft.Leader && isBetter && !IsPassedOver(peer.Member, isUnfit, now) && IsHealthy(peer))
             {
                 best = peer.Member;
                 highest = priority;
@@ -152,14 +158,14 @@ internal sealed class PreferredLeader(
 
     /// <summary>
     /// True if the peer could lead now. A member that a CORRUPT alarm names cannot: it would hand the leadership back.
-    /// A slow member will do if it outvotes this one.
     /// </summary>
     private bool IsHealthy(in PeerStatus peer) =>
         peer is { IsLearner: false, IsPrompt: true, State: ReplicationState.Replicate }
-        && (
-            peer.Health == MemberHealth.Healthy
-            || (peer.Health == MemberHealth.Slow && agreements.IsOutvotedBy(peer.Member))
-        )
+        && (peer.Health == MemberHealth.Healthy || (peer.Health == MemberHealth.Slow && HasBetterData(peer.Member)))
         && peer.Match >= _committed.Due
         && !store.Applied.IsNamedCorrupt(peer.Member);
+
+    /// <summary>Such a member will not hand the leadership back, so it will do even if it is slow.</summary>
+    private bool HasBetterData(MemberId member) =>
+        agreements.IsOutvotedBy(member) || store.Applied.IsNamedCorrupt(raft.Leader);
 }
