@@ -57,6 +57,9 @@ public sealed class KubeadmTests(Releases releases, ITestOutputHelper output)
 
         await node.RunBlockAsync("external", $"ENDPOINT={node.Address}:6443");
         await node.InitAsync();
+        (await node.ShellAsync("cat /var/log/pods/kube-system_kube-apiserver-*/*/*.log"))
+            .Should()
+            .NotContain("etcdserver: permission denied");
 
         await room.ShellAsync("systemctl stop kvstore", on: 1);
         var version = await CreateAsync(node, "outside");
