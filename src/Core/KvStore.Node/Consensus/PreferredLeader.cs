@@ -7,9 +7,10 @@ namespace KvStore.Node;
 
 /// <summary>
 /// Transfers the leadership to the healthy voter with the highest priority, if that is above this member's (ADR 0071).
-/// It is slow to act, because each change of leader pauses writes briefly and extends all leases. But a leader that is
-/// <i>unfit</i> sends no snapshots, so it ranks below every priority, and acts soon. Owned by the Consensus lane, which
-/// calls it at each tick, in every role.
+/// It is slow to act, because each change of leader pauses writes briefly and extends all leases. A leader is
+/// <i>unfit</i> if it is outvoted, if a CORRUPT alarm names it, or if its store is damaged while a member needs a
+/// snapshot. It then sends no snapshots, so it ranks below every priority, and acts soon. Owned by the Consensus lane,
+/// which calls it at each tick, in every role.
 /// </summary>
 internal sealed class PreferredLeader(
     NodeOptions options,
