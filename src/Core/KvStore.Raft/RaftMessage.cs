@@ -131,7 +131,9 @@ public enum RaftMessageKind : byte
     /// </summary>
     ReadIndex = 11,
 
-    /// <summary>The read index for the request that Token identifies.</summary>
+    /// <summary>
+    /// The read index for the request that Token identifies. LogTerm is the term of that committed entry, or zero.
+    /// </summary>
     ReadIndexResponse = 12,
 
     /// <summary>A follower asks the leader to transfer leadership to Target. It has no term.</summary>

@@ -238,8 +238,12 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
     private void OnReadIndexResponse(in RaftMessage message)
     {
         // A rejection means that the receiver is not the leader. The read is sent again when the leader is known.
-        if (!message.Reject)
-            _reads.Answered(message.Token, message.Index, core.Out.ReadList);
+        if (message.Reject)
+            return;
+        // A read index is committed. The Commit message that says so may be lost, or wait behind large appends.
+        if (message.LogTerm != Term.Zero)
+            OnCommit(message);
+        _reads.Answered(message.Token, message.Index, core.Out.ReadList);
     }
 
     private void AskLeader(ReadToken token) =>

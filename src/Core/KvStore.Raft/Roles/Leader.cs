@@ -528,6 +528,7 @@ internal sealed class Leader(RaftCore core) : IRole
                 From = core.Self,
                 To = request.From,
                 Index = index,
+                LogTerm = core.Log.TermAt(index) ?? Term.Zero,
                 Token = request.Token,
             }
         );
