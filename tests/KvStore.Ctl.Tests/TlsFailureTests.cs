@@ -44,14 +44,10 @@ public sealed class TlsFailureTests(TlsFailureTests.TlsMember member) : IClassFi
     [InlineData("watch k")]
     [InlineData("lock name")]
     [InlineData("lease keep-alive 1")]
+    [InlineData("make-mirror 127.0.0.1:1")]
     public async Task Command_WithAKeyThatIsTooSmall_EndsAtOnceAndSaysWhy(string command)
     {
-        using var key = RSA.Create(512);
-        var request = new CertificateRequest("CN=weak", key, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1);
-        using var weak = request.CreateSelfSigned(DateTimeOffset.UtcNow, DateTimeOffset.UtcNow.AddDays(1));
-        await File.WriteAllTextAsync(member.Folder.Combine("weak.crt"), weak.ExportCertificatePem());
-        await File.WriteAllTextAsync(member.Folder.Combine("weak.key"), key.ExportPkcs8PrivateKeyPem());
-        var tls = TestCertificates.CtlFlags(member.Folder.Path, "weak");
+        var tls = await SelfSignedAsync("weak", keyBits: 512, end: DateTimeOffset.UtcNow.AddDays(1));
 
         string[] patient = ["--endpoints", $"{Url},https://127.0.0.1:1", "--command-timeout=1h"];
         using var kvctl = Kvctl.Plain.Start([.. patient, .. tls, .. command.Split(' ')]);
@@ -59,6 +55,38 @@ public sealed class TlsFailureTests(TlsFailureTests.TlsMember member) : IClassFi
 
         kvctl.ExitCode.Should().Be(128);
         kvctl.Errors.Should().ContainAll("Error: tls: OpenSSL refuses this certificate", "at least 2048 bits");
+    }
+
+    [Fact]
+    public async Task MakeMirror_WithAKeyForTheDestinationThatIsTooSmall_EndsAtOnceAndSaysWhy()
+    {
+        var tls = await SelfSignedAsync("weak", keyBits: 512, end: DateTimeOffset.UtcNow.AddDays(1));
+        var forDestination = tls.Select(static word => word.Replace("--", "--dest-", StringComparison.Ordinal));
+
+        using var kvctl = Kvctl.Plain.Start(["--endpoints", "127.0.0.1:1", "make-mirror", .. forDestination, Url]);
+        await kvctl.WaitForExitAsync(Timeouts.Usual);
+
+        kvctl.ExitCode.Should().Be(128);
+        kvctl.Errors.Should().Contain("Error: tls: OpenSSL refuses this certificate");
+    }
+
+    [Fact]
+    public async Task Watch_WithAnExpiredCertificate_SaysSo()
+    {
+        var tls = await SelfSignedAsync("expired", keyBits: 2048, end: DateTimeOffset.UtcNow.AddHours(-1));
+
+        using var watch = Kvctl.Plain.Start(["--endpoints", Url, .. tls, "watch", "k"]);
+
+        await watch.UntilPrintedAsync("the client certificate has expired");
+    }
+
+    [Fact]
+    public async Task Command_WithADirectoryForAFile_SaysSo()
+    {
+        using var kvctl = Kvctl.Plain.Start("--endpoints", Url, "--cacert", member.Folder.Path, "get", "k");
+        await kvctl.WaitForExitAsync(Timeouts.Usual);
+
+        kvctl.Errors.Should().Contain($"Error: read {member.Folder.Path}: is a directory");
     }
 
     [Fact]
@@ -179,6 +207,17 @@ public sealed class TlsFailureTests(TlsFailureTests.TlsMember member) : IClassFi
                 .ThrowAsync<AuthenticationException>();
             refused.Which.ToString().Should().Contain("alert protocol version");
         }
+    }
+
+    /// <summary>Writes a certificate with its key, and returns kvctl's flags for them.</summary>
+    private async Task<string[]> SelfSignedAsync(string name, int keyBits, DateTimeOffset end)
+    {
+        using var key = RSA.Create(keyBits);
+        var request = new CertificateRequest($"CN={name}", key, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1);
+        using var certificate = request.CreateSelfSigned(end.AddDays(-2), end);
+        await File.WriteAllTextAsync(member.Folder.Combine($"{name}.crt"), certificate.ExportCertificatePem());
+        await File.WriteAllTextAsync(member.Folder.Combine($"{name}.key"), key.ExportPkcs8PrivateKeyPem());
+        return TestCertificates.CtlFlags(member.Folder.Path, name);
     }
 
     /// <summary>

@@ -52,6 +52,7 @@ public sealed class CertificatePairTests : IClassFixture<CertificatePairTests.Ke
     [InlineData("another key", "tls: private key does not match public key")]
     [InlineData("another kind of key", "tls: private key does not match public key")]
     [InlineData("the authority before it", "tls: private key does not match public key")]
+    [InlineData("a key that is cut off", "tls: failed to parse private key: ")]
     [InlineData(
         "RSA-PSS",
         "tls: unsupported public key algorithm 1.2.840.113549.1.1.10: use an RSA, ECDSA or Ed25519 key"
@@ -199,6 +200,7 @@ public sealed class CertificatePairTests : IClassFixture<CertificatePairTests.Ke
             yield return ("byte-order marks", ByteOrderMark + certificate, ByteOrderMark + key);
             yield return ("swapped", key, certificate);
             yield return ("a certificate as the key", certificate, certificate);
+            yield return ("a key that is cut off", certificate, key[..120]);
             yield return ("an empty key", certificate, "");
             yield return ("a public key as the key", certificate, elliptic.ExportSubjectPublicKeyInfoPem());
             yield return ("a damaged certificate", PemEncoding.WriteString("CERTIFICATE", der.AsSpan(0, 100)), key);

@@ -18,14 +18,14 @@ internal static class CertificateFiles
     private const int BytesMax = 64 << 20;
 
     /// <summary>Loads the files once for all connections of a command.</summary>
-    public static TlsMaterialSource Load(TlsFiles files)
+    public static TlsMaterialSource Load(TlsFiles files, bool defersRehearsal)
     {
         // Reading each file first gives an error that names it.
         foreach (var file in new[] { files.CertificateFile, files.KeyFile, files.CaFile }.OfType<string>())
             Read(file);
         try
         {
-            var source = new TlsMaterialSource(files) { DefersRehearsal = true };
+            var source = new TlsMaterialSource(files) { DefersRehearsal = defersRehearsal };
             source.Current();
             return source;
         }
@@ -72,6 +72,8 @@ internal static class CertificateFiles
         }
         catch (Exception unusable) when (unusable is IOException or UnauthorizedAccessException)
         {
+            if (Directory.Exists(file))
+                throw Unusable($"read {file}: is a directory");
             var reason = unusable switch
             {
                 FileNotFoundException or DirectoryNotFoundException => "no such file or directory",

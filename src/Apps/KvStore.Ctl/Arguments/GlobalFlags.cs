@@ -160,8 +160,14 @@ internal static class GlobalFlags
         };
     }
 
-    public static TlsClientOptions? Tls(ParseResult flags) =>
-        Tls(TlsFlags.Of(flags), flags.Value(InsecureSkipTlsVerify), VerifiedDomain(flags));
+    /// <summary>
+    /// A command without a timeout outlasts failed connections. So it must find an unusable certificate at its start.
+    /// </summary>
+    public static TlsClientOptions? Tls(ParseResult flags)
+    {
+        var defersRehearsal = flags.CommandResult.Command is CtlCommand { HasTimeout: true };
+        return Tls(TlsFlags.Of(flags), flags.Value(InsecureSkipTlsVerify), VerifiedDomain(flags), defersRehearsal);
+    }
 
     public static int SendBytesMax(ParseResult flags) => Bytes(flags, MaxRequestBytes, SendBytesDefault);
 
@@ -195,7 +201,7 @@ internal static class GlobalFlags
         Func<string> askPassword
     )
     {
-        var certificates = Tls(tls, skipsVerification: false, domain: null);
+        var certificates = Tls(tls, skipsVerification: false, domain: null, defersRehearsal: false);
         var (name, secret) = Credentials(user, password, askPassword);
         return source with
         {
@@ -229,7 +235,7 @@ internal static class GlobalFlags
     private static int Bytes(ParseResult flags, Flag<long> flag, int standard) =>
         flags.Value(flag) is > 0 and <= int.MaxValue and var bytes ? (int)bytes : standard;
 
-    private static TlsClientOptions? Tls(TlsFlags words, bool skipsVerification, string? domain)
+    private static TlsClientOptions? Tls(TlsFlags words, bool skipsVerification, string? domain, bool defersRehearsal)
     {
         string? File(string text) => text.Length > 0 ? GoText.ToUnicode(text) : null;
         var files = new[] { words.CaFile, words.Certificate, words.Key };
@@ -247,7 +253,7 @@ internal static class GlobalFlags
             CaFile = given.CaFile,
             CertificateFile = given.CertificateFile,
             KeyFile = given.KeyFile,
-            Loaded = CertificateFiles.Load(given),
+            Loaded = CertificateFiles.Load(given, defersRehearsal),
             ServerName = domain,
             InsecureSkipVerify = skipsVerification,
         };

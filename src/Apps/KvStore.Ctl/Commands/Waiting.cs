@@ -43,12 +43,7 @@ internal static class Waiting
                 if (await session.Ended != SessionEnd.NotRenewed)
                     throw CtlException.Failure(lostText);
             }
-            catch (Exception failed)
-                when (failed
-                        is OperationCanceledException
-                            or PlaceLostException
-                            or (GrpcException and not KvConfigurationException)
-                )
+            catch (Exception failed) when (failed is OperationCanceledException or GrpcException or PlaceLostException)
             {
                 // The lock may have been acquired in this moment. Revoking the lease releases it.
                 if (session is not null)

@@ -117,7 +117,7 @@ internal sealed class TlsClientHandshake(EndpointName name, TlsClientOptions opt
             await ssl.DisposeAsync().ConfigureAwait(false);
             // After our refusal, .NET's own message says only that a callback refused the certificate.
             throw refusal is null
-                ? DeferredRehearsal(material) ?? Explained(failure, lacksCertificate, isFinished)
+                ? DeferredRehearsal(material) ?? Explained(failure, material, lacksCertificate, isFinished)
                 : new DialException(ConnectionCause.ServerCertificate, "tls: " + refusal);
         }
         catch
@@ -164,7 +164,12 @@ internal sealed class TlsClientHandshake(EndpointName name, TlsClientOptions opt
         }
     }
 
-    private static DialException Explained(Exception failure, bool lacksCertificate, bool isFinished)
+    private static DialException Explained(
+        Exception failure,
+        TlsMaterial material,
+        bool lacksCertificate,
+        bool isFinished
+    )
     {
         if (lacksCertificate)
             return new DialException(
@@ -184,10 +189,20 @@ internal sealed class TlsClientHandshake(EndpointName name, TlsClientOptions opt
         // With TLS 1.2, a server on .NET refuses a certificate during the handshake, with this general alert.
         if (!isFinished && OpenSslErrors.IsHandshakeFailure(failure))
             text += "; the server may have refused the ciphers or the client certificate";
+        if (material.OwnContext?.TargetCertificate is { } own && DateFault(own) is { } fault)
+            text += $"; {fault}";
         return new DialException(ConnectionCause.Handshake, "tls: " + text, failure)
         {
             IsFromTlsServer = isFinished || OpenSslErrors.IsAlert(failure),
         };
+    }
+
+    private static string? DateFault(X509Certificate2 own)
+    {
+        var now = DateTime.UtcNow;
+        if (now > own.NotAfter.ToUniversalTime())
+            return "the client certificate has expired";
+        return now < own.NotBefore.ToUniversalTime() ? "the client certificate is not yet valid" : null;
     }
 
     private SslClientAuthenticationOptions Parameters(

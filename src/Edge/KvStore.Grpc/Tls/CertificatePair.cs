@@ -98,8 +98,31 @@ internal static class CertificatePair
         }
         catch (Exception mismatch) when (mismatch is CryptographicException or ArgumentException)
         {
-            // The key belongs to another certificate, is of another kind, or is damaged. .NET does not say which.
-            throw new InvalidDataException("tls: private key does not match public key", mismatch);
+            throw new InvalidDataException(WhyNotJoined(key), mismatch);
+        }
+    }
+
+    /// <summary>.NET does not say whether a key is unreadable, or belongs to another certificate.</summary>
+    private static string WhyNotJoined(string key)
+    {
+        using var rsa = RSA.Create();
+        using var ecdsa = ECDsa.Create();
+        if (CanImport(rsa, key) || CanImport(ecdsa, key))
+            return "tls: private key does not match public key";
+        return "tls: failed to parse private key: it is damaged, of another kind than the certificate, or in a rare "
+            + "form; `openssl ec -conv_form uncompressed -param_enc named_curve` gives the usual form";
+    }
+
+    private static bool CanImport(AsymmetricAlgorithm algorithm, string key)
+    {
+        try
+        {
+            algorithm.ImportFromPem(key);
+            return true;
+        }
+        catch (Exception unreadable) when (unreadable is CryptographicException or ArgumentException)
+        {
+            return false;
         }
     }
 
