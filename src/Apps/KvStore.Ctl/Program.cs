@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Text;
 using KvStore.Grpc;
 using KvStore.Platform.Linux;
@@ -11,6 +12,7 @@ internal static class Program
     /// </summary>
     private const int OutputBufferBytes = 32 * 1024;
 
+    [DynamicDependency(nameof(PrecompiledCall.Unary), typeof(PrecompiledCall))]
     public static async Task<int> Main(string[] arguments)
     {
         ProcessVariables.EnsureHome();
