@@ -5,7 +5,7 @@ internal static class AllRows
 {
     public static IReadOnlyList<RowGroup> Groups(BenchmarkOptions options) =>
         options.IsRelease
-            ? [ReleaseRows.OneMember(), ReleaseRows.ThreeMembers(), ReleaseRows.MillionKeys()]
+            ? [ReleaseRows.OneMember(), ReleaseRows.ThreeMembers(), ReleaseRows.Tails(), ReleaseRows.MillionKeys()]
             :
             [
                 HeadlineRows.All(),

@@ -21,6 +21,24 @@ internal static class ReleaseRows
             Method = "As for one member. All calls go to the leader.",
         };
 
+    public static RowGroup Tails()
+    {
+        var ranges = new RangeWorkload(Keys, ClusterLoad.Options, isSerializable: false);
+        Row[] rows =
+        [
+            Rate("put of 256 B, 200 clients", new PutWorkload(Keys, ClusterLoad.Options), clients: 200),
+            Rate("range of one key, linearizable, 200 clients", ranges, clients: 200),
+        ];
+        return Group("Latency of three members with mutual TLS", members: 3, rows) with
+        {
+            Method =
+                "Each row has new servers, which hold 10,000 keys of 256 B. Clients connect to all members. "
+                + "The second table repeats each load at half of the slower server's rate.",
+            UsesTls = true,
+            HasFixedRates = true,
+        };
+    }
+
     public static RowGroup MillionKeys()
     {
         var keys = new KeySpace { Prefix = "large/", Count = 1_000_000 };

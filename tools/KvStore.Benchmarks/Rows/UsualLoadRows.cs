@@ -10,7 +10,8 @@ internal static class UsualLoadRows
     private const string Method =
         "The figures are the CPU time of three members with mutual TLS, all together. Each round has new clusters, "
         + "which first rest for 5 s with empty stores. Then they carry the load of `kvctl bench kubernetes` for one "
-        + "period of 30 s. That is too short for a compaction that deletes history.";
+        + "period of 30 s. So lists and counts come ten times as often as in Kubernetes, and no compaction deletes "
+        + "history. The lists use Range, not RangeStream.";
 
     private static readonly TimeSpan _rest = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan _period = TimeSpan.FromSeconds(30);
