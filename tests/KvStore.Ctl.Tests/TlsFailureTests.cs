@@ -45,6 +45,7 @@ public sealed class TlsFailureTests(TlsFailureTests.TlsMember member) : IClassFi
     [InlineData("lock name")]
     [InlineData("lease keep-alive 1")]
     [InlineData("make-mirror 127.0.0.1:1")]
+    [InlineData("member replace old https://127.0.0.1:1")]
     public async Task Command_WithAKeyThatIsTooSmall_EndsAtOnceAndSaysWhy(string command)
     {
         var tls = await SelfSignedAsync("weak", keyBits: 512, end: DateTimeOffset.UtcNow.AddDays(1));

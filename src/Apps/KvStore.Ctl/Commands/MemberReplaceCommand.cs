@@ -287,8 +287,10 @@ internal sealed class RetryingClient(Invocation call, TimeSpan limit) : IDisposa
 
     /// <summary>
     /// Whether an error is transient. A learner's refusal counts as transient, because the learner may be about to be
-    /// promoted.
+    /// promoted. An unusable certificate does not.
     /// </summary>
     private bool MayRetry(GrpcException unanswered) =>
-        !call.Stopping.IsCancellationRequested && (unanswered.IsTransient() || unanswered.IsOfLearner());
+        !call.Stopping.IsCancellationRequested
+        && unanswered is not KvConfigurationException
+        && (unanswered.IsTransient() || unanswered.IsOfLearner());
 }
