@@ -108,18 +108,22 @@ public sealed class RevocationTests
         using var cluster = await ProcessCluster.StartWithTlsAsync(3, "--peer-crl-file", list);
         var leader = await cluster.LeaderAsync();
         var revoked = cluster.Members.First(member => member != leader);
+        using var channel = cluster.Connect(revoked);
+        Task<StatusResponse> StatusAsync() =>
+            channel.UnaryAsync(GrpcPaths.Status, new StatusRequest(), StatusResponse.Parser);
+        var id = (await StatusAsync()).Header.MemberId.ToString("x", CultureInfo.InvariantCulture);
+        var entries = $"TCP streaming connection with remote peer\",\"remote-peer-id\":\"{id}\",\"channel\":\"Log\"";
+        var others = cluster.Members.Where(member => member != revoked).ToList();
+        await Task.WhenAll(others.Select(member => member.UntilLoggedAsync($"established {entries}")));
 
         var certificate = Path.Combine(cluster.Certificates, revoked.Name + ".crt");
         await File.WriteAllTextAsync(list + ".new", RevocationLists.Of(certificate));
         File.Move(list + ".new", list, overwrite: true);
 
         await leader.UntilLoggedAsync("closing the connection to a member");
-        // A refused connection has a second left, and the member misses its leader only after that.
-        using var channel = cluster.Connect(revoked);
-        await Until.ResultAsync(
-            () => channel.UnaryAsync(GrpcPaths.Status, new StatusRequest(), StatusResponse.Parser),
-            static status => status.Leader == 0
-        );
+        // A refused connection has a second left. On a busy machine, the member may miss its leader before its end.
+        await Task.WhenAll(others.Select(member => member.UntilLoggedAsync($"lost {entries}")));
+        await Until.ResultAsync(StatusAsync, static status => status.Leader == 0);
         await cluster.Ctl(leader).SucceedAsync("put", "password", "secret");
         (await cluster.Ctl(revoked).SucceedAsync("get", "password", "--consistency=s")).Should().BeEmpty();
     }
